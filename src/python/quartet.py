@@ -24,8 +24,10 @@ import threading
 import time
 import traceback
 import uuid
+import weakref
 from collections import Counter
 from contextlib import closing, contextmanager, suppress
+from copy import copy as shallow_copy
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import wraps
@@ -200,6 +202,9 @@ class Client:
         idle, self._idle = self._idle, {}
         for connection in itertools.chain(*idle.values()):
             connection.close()
+        for (process, _), copy in self._copies.copy().items():
+            if process == os.getpid() and copy.stop is not None:
+                copy.stop()
         for sock, process in self._busy.copy().items():
             if process == os.getpid():
                 with suppress(OSError):
@@ -419,7 +424,7 @@ class Client:
 
     def delete_prefix(self, prefix: str, *, level: str | None = None) -> int:
         """Deletes the keys that start with `prefix`, one by one, and returns their number."""
-        path = _path("/keys", prefix=_filled("prefix", prefix), level=_level(level))
+        path = _path("/keys", prefix=_filled("prefix", prefix), level=_level(level), session=self.session)
         return int(self._call("DELETE", path, writes=True, repeats=False)["deleted"])
 
     def watch(self, prefix: str = "", *, key: Key | None = None, after: str | None = None,
@@ -471,7 +476,8 @@ class Client:
         the end of the block raises `LockLost`.
         """
         name, ttl = _filled("name", name), _seconds("ttl", ttl, 0.1, _DAY)
-        seconds = math.inf if wait is None else _seconds("wait", wait, 0, math.inf)
+        # Accept a negative wait as none, because it is what remains of a deadline that has passed.
+        seconds = math.inf if wait is None else _seconds("wait", wait, -math.inf, math.inf)
         return _Locking(lambda: self._holding(name, ttl, seconds))
 
     @contextmanager
@@ -649,6 +655,7 @@ class Client:
             except QuartetError as error:
                 is_late = time.monotonic() > deadline
                 if is_late:
+                    self._url = self._after(url)
                     self._suspect_outage()
                 if is_late or not _is_temporary(error.failure):
                     raise QuartetError({**error.failure, "definite": True}) from None
@@ -767,9 +774,14 @@ class Cache(Mapping[str, str]):
         client, name = self._client, (os.getpid(), self._prefix)
         copy = client._copies.get(name) or client._copies.setdefault(name, _Copy())
         with copy.changed:
-            if not copy.is_started:
-                threading.Thread(target=copy.follow, args=(client, self._prefix), daemon=True).start()
-                copy.is_started = True
+            if copy.stop is None:
+                # Give the thread a client of its own, and close that when this one is collected. Otherwise each task
+                # of a process pool, which gets a new copy of the client, would leave a thread and a watch behind.
+                follower = shallow_copy(client)
+                threading.Thread(target=copy.follow, args=(follower, self._prefix), daemon=True).start()
+                copy.stop = weakref.finalize(client, follower.close)
+                if client._closed:
+                    follower.close()
             if not copy.changed.wait_for(lambda: copy.is_settled() or client._refusal(), client.timeout):
                 client._suspect_outage()
             if client._closed:
@@ -785,7 +797,7 @@ class _Copy:
 
     def __init__(self) -> None:
         self.changed = threading.Condition()
-        self.is_started = False
+        self.stop: Callable[[], object] | None = None  # ends the watch; None until that has started
         self.entries: dict[Any, Entry] | None = None  # None before the first load, and after a lasting error
         self.failure: Json | None = None  # why the last watch has ended
 
@@ -1201,7 +1213,7 @@ def _seconds(name: str, span: Any, least: float, most: float) -> float:
 
 
 def _ttl(name: str, span: object) -> str:
-    return f"{round(_seconds(name, span, 0.001, _TTL_MAX) * 1000)}ms"
+    return f"{max(round(_seconds(name, span, 1e-9, _TTL_MAX) * 1000), 1)}ms"
 
 
 def _function(name: str, function: Any) -> Any:

@@ -92,3 +92,19 @@ for (const [source, requirementOf] of Object.entries(SOURCES)) {
     },
   );
 }
+
+Deno.test(requiredInCi(whyNot, "pip installs the Python client in editable mode"), async () => {
+  const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
+  try {
+    const python = join(directory, "venv/bin/python3");
+    await makeClone(join(directory, "clone"));
+    await run(PYTHON, "-m", "venv", join(directory, "venv"));
+    await run(python, "-m", "pip", "install", "-e", join(directory, "clone/src/python"));
+    assertEquals(
+      await run(python, "-c", "import quartet; print(quartet.__version__)"),
+      `${QUARTET_VERSION}\n`,
+    );
+  } finally {
+    await Deno.remove(directory, { recursive: true });
+  }
+});

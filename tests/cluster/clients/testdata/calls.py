@@ -2,6 +2,7 @@
 import copy
 import enum
 import functools
+import gc
 import http.client
 import json
 import multiprocessing
@@ -373,6 +374,20 @@ class EverydayCalls(Case):
             self.assertEqual(kv.count(self.key, after=keys[9], before=keys[400]), 390)
             self.assertEqual([kv.delete_prefix(f"{self.key}/1"), kv.count(self.key)], [100, 500])
 
+    def test_delete_prefix_continues_the_session(self):
+        for kv in (self.main, self.ledger):
+            kv.put(self.key, "v")
+            before = kv.session
+            kv.delete_prefix(self.key)
+            after = kv.session
+            self.assertNotEqual(after, before)
+            self.assertEqual((kv.delete_prefix(self.key), kv.session), (0, after))
+
+    def test_durations_from_a_deadline_that_is_over_or_near(self):
+        self.ledger.put(self.key, "v", ttl=0.0005)
+        with self.ledger.lock(self.key, wait=-0.1) as lock:
+            self.assertFalse(lock.lost)
+
     def test_expire(self):
         key = f"{self.key}/a b?/.."
         for kv in (self.main, self.ledger):
@@ -479,6 +494,17 @@ class Caches(Case):
         until(lambda: cache.copy() == {b: "2"})
         self.ledger.close()
         self.fails_with("closed", cache.get, b)
+
+    def test_cache_leaves_a_silent_replica(self):
+        self.main.put(self.key, "v")
+        with socket.create_server(("127.0.0.1", 0)) as silent:
+            with Client([f"http://127.0.0.1:{silent.getsockname()[1]}", URL], "main", timeout=1) as kv:
+                until(lambda: kv.cache(self.key)[self.key] == "v")
+
+    def test_cache_ends_with_a_client_that_is_no_longer_used(self):
+        earlier = set(threading.enumerate())
+        self.assertEqual(len(Client(URL, "main").cache(self.key)), 0)
+        until(lambda: gc.collect() >= 0 and set(threading.enumerate()) <= earlier)
 
     def test_cache_resumes_after_a_fork(self):
         self.ledger.put(self.key, "before")
