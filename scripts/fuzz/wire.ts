@@ -34,10 +34,11 @@ function requestsFor(keyspace: Pattern, key: Pattern): Pattern {
   const asked = { id: oneOf(between(0, 1_000_000), text("id-", between(0, 999))), keyspace };
   const page = { after: maybe(300, key), limit: maybe(500, between(1, 256)) };
   const level = maybe(700, LEVEL);
-  const put = { ...asked, op: "put", key, value: VALUE, level, trace: MARK };
+  const get = { ...asked, op: "get", key, level, trace: MARK };
+  const put = { ...get, op: "put", value: VALUE };
   return oneOf(
-    ...[put, put, { ...put, op: "get" }, { ...put, op: "get" }, { ...put, op: "delete" }],
-    { ...asked, op: "inspect", ...page, keys: maybe(500, list(0, 20, key)) },
+    ...[put, put, get, get, { ...get, op: "delete" }],
+    oneOf({ ...asked, op: "inspect", ...page }, { ...asked, op: "inspect", keys: list(0, 20, key) }),
     { ...asked, op: "scan", ...page, level, prefix: maybe(300, WORD), keys_only: MARK },
     { ...asked, op: "status" },
   );
