@@ -6,15 +6,17 @@ import type { DrawOptions } from "./scenario/draw_options.ts";
 import type { Scenario } from "./scenario/scenario.ts";
 import { type InternalRunOptions, type RunOptions, SimRun } from "./sim_run.ts";
 
-/** Runs a scenario. */
+type SeedOptions = RunOptions & DrawOptions & Pick<InternalRunOptions, "checksDisks">;
+
+/** Runs a scenario. Unless it is a user's file, `checksDisks` is on by default. */
 export function runScenario(scenario: Scenario, options: InternalRunOptions = {}): Promise<RunResult> {
-  return new SimRun(scenario, { ...options, advise: remediesOf }).run();
+  return new SimRun(scenario, { checksDisks: !options.isFile, ...options, advise: remediesOf }).run();
 }
 
 /** Generates the scenario for a seed, and runs it. */
 export function simulate(
   seed: number,
-  { onTrace, marks, meter, ...drawn }: RunOptions & DrawOptions = {},
+  { onTrace, marks, meter, checksDisks = true, ...drawn }: SeedOptions = {},
 ): Promise<RunResult> {
-  return runScenario(drawScenario(seed, drawn), { onTrace, marks, meter });
+  return runScenario(drawScenario(seed, drawn), { onTrace, marks, meter, checksDisks });
 }

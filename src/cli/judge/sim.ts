@@ -82,6 +82,7 @@ EXAMPLES
     }
     const scenario = await scenarioOf(name);
     const result = await runScenario(scenario, {
+      checksDisks: false,
       isFile: isScenarioFile(name),
       onTrace: isTraced ? (atMs, line) => output.verbatim(traceLine(atMs, line)) : undefined,
     });
@@ -183,7 +184,7 @@ export async function runSeeds(
 ): Promise<number> {
   let exitCode = 0;
   for (let seed = first; seed <= last; seed++) {
-    const { trace, findings } = await simulate(seed);
+    const { trace, findings } = await simulate(seed, { checksDisks: false });
     output.line(`${seed} ${trace}`);
     for (const finding of findings) {
       output.note(`seed ${seed}: ${labelOf(finding)}: ${printable(finding.sentence)}`);

@@ -2,6 +2,7 @@
 import { crc32 } from "../../base/crc32.ts";
 import { TraceHash } from "../../base/hash.ts";
 import { Random } from "../../base/random.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
 import { ActivityMeter } from "./activity_meter.ts";
 import { EventQueue } from "./event_queue.ts";
 import type { ReleaseOf } from "./release.ts";
@@ -33,9 +34,15 @@ export class SimWorld {
   readonly seed: number;
   /** Undefined if all replicas run this checkout. */
   readonly releaseOf: ReleaseOf | undefined;
+  /** Whether the checks run that compare what a replica believes with the disks. They never change the run. */
+  readonly checksDisks: boolean;
+  /** The number of steps that all replicas together have begun. */
+  stepCount = 0;
   readonly complaints: Complaint[] = [];
   /** Whether the wandering delays of disks and links apply. */
   isWandering = true;
+  /** The broken invariants that were reported, each with its replica. */
+  readonly #broken = new Set<string>();
   readonly #hash = new TraceHash();
   #settledMs = 0;
   readonly #onTrace: ((atMs: number, line: string) => void) | undefined;
@@ -45,9 +52,11 @@ export class SimWorld {
     /** Receives every line of the trace. */
     readonly onTrace?: ((atMs: number, line: string) => void) | undefined;
     readonly releaseOf?: ReleaseOf | undefined;
+    readonly checksDisks?: boolean | undefined;
   }) {
     this.seed = options.seed;
     this.releaseOf = options.releaseOf;
+    this.checksDisks = options.checksDisks ?? false;
     this.#onTrace = options.onTrace;
   }
 
@@ -74,6 +83,23 @@ export class SimWorld {
   violate(kind: string, sentence: string, code?: string): void {
     this.trace(`VIOLATED ${sentence}`);
     this.complaints.push({ kind, sentence, ...code !== undefined && { code } });
+  }
+
+  /**
+   * Reports that a replica has broken an invariant, and lets the run go on. Each invariant is reported once for each
+   * replica, because it usually stays broken for many steps.
+   */
+  breakInvariant(id: ReplicaId, invariant: string, detail?: string): void {
+    const name = `${id} ${invariant}`;
+    if (this.#broken.has(name)) return;
+    this.#broken.add(name);
+    const sentence = detail === undefined ? invariant : `${invariant}: ${detail}`;
+    this.violate("invariant", `${sentence} (${this.placeOf(id)})`);
+  }
+
+  /** Names the replica, the current step and the seed, for the report of a broken invariant. */
+  placeOf(id: ReplicaId): string {
+    return `replica ${id}, step ${this.stepCount} at ${this.queue.nowMs.toFixed(3)} ms, seed ${this.seed}`;
   }
 
   /** The hash of the trace so far. */
