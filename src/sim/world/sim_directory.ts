@@ -104,6 +104,7 @@ export class SimDirectory {
   /** Called when a change adds the replica to the cluster. */
   onAdded(): void {
     this.#wasOutside = this.#disk.names().length > 0;
+    if (this.#wasOutside) this.#world.disks?.onReturned(this.#id);
   }
 
   /** Replaces the disk with an empty one, and forgets the damage and the backup. */
@@ -114,10 +115,12 @@ export class SimDirectory {
     this.#shown = new Map();
     this.#backup = this.#restoring = undefined;
     this.#isOldCopy = this.#wasOutside = false;
+    this.#world.disks?.onLoss(this.#id, "wipe");
   }
 
   /** Replaces the disk with one that may hold other data. */
   exchange(disk: SimDisk): void {
+    this.#world.disks?.onLoss(this.#id, disk.names().length > 0 ? "old copy" : "wipe");
     this.#disk = disk;
     this.#shown = new Map();
   }
@@ -133,6 +136,7 @@ export class SimDirectory {
 
   /** Forgets what the store has shown of keys that it has lost with a damaged table. */
   forgetShown(lost: readonly KeyRange[]): void {
+    if (lost.length > 0) this.#world.disks?.onLoss(this.#id, "damage");
     for (const key of this.#shown.keys()) {
       if (lost.some(({ begin, end }) => key >= begin && key < end)) this.#shown.delete(key);
     }
@@ -148,6 +152,7 @@ export class SimDirectory {
     this.#restoring = backup;
     this.#alsoOld = alsoOld;
     this.#isOldCopy = true;
+    this.#world.disks?.onLoss(this.#id, "old copy");
   }
 
   /** Called when a start has written the backup, if there was one, to the disk. */

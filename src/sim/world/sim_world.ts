@@ -4,6 +4,7 @@ import { TraceHash } from "../../base/hash.ts";
 import { Random } from "../../base/random.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { ActivityMeter } from "./activity_meter.ts";
+import { DiskWatch } from "./disk_watch.ts";
 import { EventQueue } from "./event_queue.ts";
 import type { ReleaseOf } from "./release.ts";
 import { settle } from "./settle.ts";
@@ -34,8 +35,10 @@ export class SimWorld {
   readonly seed: number;
   /** Undefined if all replicas run this checkout. */
   readonly releaseOf: ReleaseOf | undefined;
-  /** Whether the checks run that compare what a replica believes with the disks. They never change the run. */
+  /** Whether the checks run that compare what a replica believes with the disks. */
   readonly checksDisks: boolean;
+  /** Undefined unless `checksDisks`. */
+  readonly disks: DiskWatch | undefined;
   /** The number of steps that all replicas together have begun. */
   stepCount = 0;
   readonly complaints: Complaint[] = [];
@@ -57,6 +60,7 @@ export class SimWorld {
     this.seed = options.seed;
     this.releaseOf = options.releaseOf;
     this.checksDisks = options.checksDisks ?? false;
+    this.disks = this.checksDisks ? new DiskWatch(this) : undefined;
     this.#onTrace = options.onTrace;
   }
 

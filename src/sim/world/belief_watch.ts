@@ -1,0 +1,167 @@
+/**
+ * Compares what one process believes about eventual keyspaces with the disks (`disk_watch.ts`): the writes that it
+ * thinks it has, and the Merkle leaves and indexes that it derives from its records.
+ * @module
+ */
+import type { ByteString } from "../../base/bytes.ts";
+import { isMoving } from "../../config/keyspace.ts";
+import { keyOfDataKey } from "../../placement/store_keys.ts";
+import type { StoreChange, StoreReader, StoreWrite } from "../../ports.ts";
+import type { Beliefs } from "../../replica/beliefs.ts";
+import { isDrop } from "../../replica/configuration/surplus.ts";
+import type { Leaves } from "../../replica/merkle/leaves.ts";
+import type { Replica } from "../../replica/replica.ts";
+import type { Machine } from "../../replica/runner.ts";
+import { isCollect } from "../../replica/tombstones/collect_record.ts";
+import { directoryOrigin, type Version } from "../../versions/version.ts";
+import { AnswerWatch } from "./answer_watch.ts";
+import { nameOf, versionsIn } from "./disk_copy.ts";
+import { describe, type DiskWatch, eventualKeyspaceOf, type KnownWrite, type Writer } from "./disk_watch.ts";
+import { EVERYTHING } from "./sim_store.ts";
+import type { SimWorld } from "./sim_world.ts";
+
+/** After each turn, the process is asked about at most this many of the writes that its disk lacks. */
+const QUESTIONS_PER_TURN = 8;
+
+/** The leaves are compared with a scan after a start, and then once in this many turns. */
+const TURNS_PER_SCAN = 1000;
+
+export interface BeliefWatchOptions extends Pick<Writer, "id" | "config"> {
+  readonly world: SimWorld;
+  readonly disks: DiskWatch;
+  readonly replica: Replica;
+  readonly store: StoreReader;
+  readonly leaves: Leaves;
+  readonly isRestored: boolean;
+  /** Whether a scan of the store may run into damage, which the replica must find by itself. */
+  readonly isDamaged: () => boolean;
+}
+
+export class BeliefWatch {
+  readonly #options: BeliefWatchOptions;
+  readonly #writer: Writer;
+  /** Undefined for a replica of an earlier release. */
+  readonly #beliefs: Beliefs | undefined;
+  /** The synced writes of other disks that this disk should get. Those that were asked about last come last. */
+  readonly #lacked = new Set<KnownWrite>();
+  #seenCount = 0;
+  #excusedCount = 0;
+  #turnCount = 0;
+
+  constructor(options: BeliefWatchOptions) {
+    const { id, config, world, disks, replica, isRestored } = options;
+    this.#options = options;
+    const disk = disks.onOpened(id, { config, entries: this.#scan(), isRestored });
+    this.#writer = { id, config, disk, startStep: world.stepCount };
+    this.#beliefs = replica.beliefs;
+  }
+
+  onStored(writes: readonly StoreWrite[], changes: readonly StoreChange[]): void {
+    const { disks, replica } = this.#options;
+    writes.forEach((write, at) => disks.onStored(this.#writer, write, changes[at]!, replica.isReady));
+  }
+
+  /** Wraps the machine of the process. */
+  watching(machine: Machine): Machine {
+    const { world, disks, replica } = this.#options;
+    const answers = new AnswerWatch({ world, disks, writer: this.#writer, beliefs: this.#beliefs });
+    return {
+      step: (now, event) => {
+        answers.before(event);
+        const effects = machine.step(now, event);
+        for (const effect of effects) {
+          if (effect.kind === "store") this.#noteOwnWrites(effect.writes);
+          else answers.onEffect(effect);
+        }
+        // Check only between commits. During one, the store is ahead of what it has reported.
+        if (event.kind === "turn" && replica.isReady) this.#endTurn();
+        return effects;
+      },
+    };
+  }
+
+  #scan(): readonly StoreWrite[] | undefined {
+    const { store, isDamaged } = this.#options;
+    return isDamaged() ? undefined : store.scan(EVERYTHING).entries;
+  }
+
+  /** Notes the writes that this process coordinates. */
+  #noteOwnWrites(writes: readonly StoreWrite[]): void {
+    const { disks } = this.#options;
+    const { id, config, disk } = this.#writer;
+    for (const { key: storeKey, value } of writes) {
+      if (storeKey[0] !== "d" || value.length === 0 || isCollect(value) || isDrop(value)) continue;
+      const keyspace = eventualKeyspaceOf(config, storeKey);
+      if (keyspace === undefined) continue;
+      for (const version of versionsIn(value)) {
+        if (!version.origin.startsWith(`${id}.`) || disks.writes.has(nameOf(version))) continue;
+        const number = config.agreement?.number ?? 0;
+        const write = { storeKey, version, keyspace, number, coordinatorDisk: disk };
+        disks.writes.set(nameOf(version), { ...write, storedBy: [], isAcknowledged: false });
+        this.#checkStamp(storeKey, version);
+      }
+    }
+  }
+
+  #checkStamp(storeKey: ByteString, version: Version): void {
+    const { world } = this.#options;
+    const { id, disk, startStep } = this.#writer;
+    const isRising = disk.noteStamp(directoryOrigin(version.origin), version.stamp, startStep);
+    if (!isRising) world.breakInvariant(id, "stamps rise across restarts", describe(storeKey, version));
+    if (version.stamp < disk.ceiling || !disk.isExact) return;
+    world.breakInvariant(id, "every stamp is below the stored ceiling", describe(storeKey, version));
+  }
+
+  #endTurn(): void {
+    const { id, world, leaves } = this.#options;
+    if (this.#beliefs !== undefined && this.#writer.disk.isExact) this.#askAboutLacked();
+    if (this.#turnCount++ % TURNS_PER_SCAN !== 0) return;
+    const entries = this.#scan();
+    const problem = entries && leaves.problem(entries);
+    if (problem !== undefined) world.breakInvariant(id, "leaves and indexes match the records", problem);
+  }
+
+  #askAboutLacked(): void {
+    const { synced, excusedCount } = this.#options.disks;
+    if (excusedCount > this.#excusedCount) this.#lacked.clear();
+    this.#excusedCount = excusedCount;
+    for (let at = Math.max(this.#seenCount, excusedCount); at < synced.length; at++) {
+      if (this.#isLacked(synced[at]!)) this.#lacked.add(synced[at]!);
+    }
+    this.#seenCount = synced.length;
+    let count = Math.min(QUESTIONS_PER_TURN, this.#lacked.size);
+    for (const write of this.#lacked) {
+      if (count-- === 0) return;
+      this.#lacked.delete(write);
+      if (write.storedBy.includes(this.#writer.id) && !this.#isLacked(write)) continue;
+      if (this.#ask(write)) this.#lacked.add(write);
+    }
+  }
+
+  /** Whether a write belongs on this disk, and neither it nor a later write of its key is there. */
+  #isLacked({ storeKey, version: { stamp }, keyspace, coordinatorDisk }: KnownWrite): boolean {
+    const { id, disk } = this.#writer;
+    if (coordinatorDisk.hasGoneBack || isMoving(keyspace.config)) return false;
+    if (!keyspace.replicasOf(keyOfDataKey(storeKey)).includes(id)) return false;
+    return !this.#options.disks.isGone(storeKey, stamp) && !disk.has(storeKey, stamp);
+  }
+
+  /** Checks that the process does not believe that it has a write. Returns whether to ask again later. */
+  #ask(write: KnownWrite): boolean {
+    const { id, config, world } = this.#options;
+    const { storeKey, version, keyspace, coordinatorDisk } = write;
+    // Under another configuration, the key may have been elsewhere in between.
+    const number = config.agreement?.number ?? 0;
+    if (number !== write.number) return number < write.number;
+    if (eventualKeyspaceOf(config, storeKey)?.placementHash !== keyspace.placementHash) return false;
+    const reason = this.#beliefs!.reasonToHave(keyspace.name, version);
+    if (reason === undefined) return true;
+    if (!this.#isLacked(write)) return false;
+    // A floor says nothing of a write that its coordinator has lost.
+    const isKept = coordinatorDisk.lostAtStep === Infinity && coordinatorDisk.has(storeKey, version.stamp);
+    if (reason === "floor" && !isKept) return false;
+    const detail = `its ${reason} covers ${describe(storeKey, version)}`;
+    world.breakInvariant(id, "a replica has the writes that it believes it has", detail);
+    return false;
+  }
+}
