@@ -1,6 +1,7 @@
 /**
  * Checks one process's answers to writes in eventual keyspaces: an acknowledgement names only replicas that have synced
  * the write, a late batch is refused, and a write that has left the process never fails as definite (HAZARD H15).
+ * Also checks that heartbeats report only a stored lowest position.
  * @module
  */
 import { collectsTombstones } from "../../config/keyspace.ts";

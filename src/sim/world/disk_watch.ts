@@ -147,9 +147,9 @@ export class DiskWatch {
     if (!disk.isExact) return;
     const held = versionsIn(change.new);
     for (const { version, number, coordinatorDisk } of standing) {
-      // A replica does not take versions up to its lowest position, and a coordinator may lose or give up its own.
-      if (version.stamp <= disk.greatestLowest || this.isGone(key, version.stamp)) continue;
-      if (coordinatorDisk.lostAtStep < Infinity || number !== config.agreement?.number) continue;
+      if (this.isGone(key, version.stamp)) continue;
+      // A coordinator may have lost its earlier write, or given it up in a move.
+      if (coordinatorDisk.lostAtStep < Infinity || number !== (config.agreement?.number ?? 0)) continue;
       const ofOrigin = held.filter(({ origin }) => origin === version.origin);
       const later = ofOrigin.find(({ stamp }) => stamp > version.stamp);
       if (later === undefined || held.some((each) => descends(each, version))) continue;
@@ -189,16 +189,12 @@ export class DiskWatch {
           describe(key, tombstone),
         );
       }
-      // A sibling may outlive its tombstone if a later write has replaced the tombstone, with a shortened clock.
-      const isReplacing = (version: Version): boolean =>
-        version.stamp > tombstone.stamp && descends(version, tombstone);
-      if (holders.some((other) => this.diskOf(other).versionsOf(key).some(isReplacing))) continue;
       const removals = this.#removals.get(key) ?? [];
       if (!removals.some((removal) => compareVersions(removal.tombstone, tombstone) === 0)) {
         this.#removals.set(key, [...removals, { tombstone, members }]);
       }
       for (const other of holders) {
-        const left = this.diskOf(other).versionsOf(key).find((each) => deletes(keyspace, tombstone, each));
+        const left = this.diskOf(other).versionsOf(key).find((each) => deletes(tombstone, each));
         if (left === undefined) continue;
         const detail = `${other} still has ${describe(key, left)}, which ${nameOf(tombstone)} deleted`;
         this.#world.breakInvariant(id, "a removed tombstone leaves no older value", detail);
@@ -211,7 +207,7 @@ export class DiskWatch {
     if (!this.#owesDeletes(id) || !keyspace.replicasOf(keyOfDataKey(key)).includes(id)) return;
     for (const version of without(change.new, change.old)) {
       const removal = this.#removals.get(key)!.find(({ tombstone, members }) =>
-        members.includes(id) && deletes(keyspace, tombstone, version)
+        members.includes(id) && deletes(tombstone, version)
       );
       if (removal === undefined) continue;
       const detail = `${describe(key, version)} is stored, which ${nameOf(removal.tombstone)} deleted`;
@@ -259,8 +255,7 @@ function without(record: Uint8Array | undefined, other: Uint8Array | undefined):
   return versionsIn(record).filter((version) => others.every((each) => compareVersions(each, version) !== 0));
 }
 
-/** Whether `version` is a value that the tombstone has deleted. */
-function deletes({ config }: Keyspace, tombstone: Version, version: Version): boolean {
-  if (version.value === undefined || compareVersions(version, tombstone) >= 0) return false;
-  return !config.siblings || descends(tombstone, version);
+/** Whether `version` is a value that the tombstone has deleted. Keyspaces with siblings keep their tombstones. */
+function deletes(tombstone: Version, version: Version): boolean {
+  return version.value !== undefined && compareVersions(version, tombstone) < 0;
 }
