@@ -67,7 +67,7 @@ async function sim(args: readonly string[]): Promise<number> {
     if (flag !== undefined) {
       throw new UsageError(`--${flag} cannot be used with the range ${name}; use a single seed`);
     }
-    return runSeeds(range, { line: print, note: printError });
+    return runSeeds(range, { line: print, note: printError }, { checksDisks: true });
   }
   const bugs = plantedIn(flags.get("planted"));
   if (bugs.length > 0 && !isPlantedHere()) {

@@ -181,10 +181,11 @@ export function parseSeedRange(word: string): SeedRange | undefined {
 export async function runSeeds(
   { first, last }: SeedRange,
   output: { line(text: string): void; note(text: string): void },
+  { checksDisks = false } = {},
 ): Promise<number> {
   let exitCode = 0;
   for (let seed = first; seed <= last; seed++) {
-    const { trace, findings } = await simulate(seed, { checksDisks: false });
+    const { trace, findings } = await simulate(seed, { checksDisks });
     output.line(`${seed} ${trace}`);
     for (const finding of findings) {
       output.note(`seed ${seed}: ${labelOf(finding)}: ${printable(finding.sentence)}`);

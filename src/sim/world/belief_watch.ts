@@ -52,13 +52,13 @@ export class BeliefWatch {
     const { id, config, world, disks, replica, isRestored } = options;
     this.#options = options;
     const disk = disks.onOpened(id, { config, entries: this.#scan(), isRestored });
-    this.#writer = { id, config, disk, startStep: world.stepCount };
+    this.#writer = { id, config, disk, startStep: world.stepCount, isReady: () => replica.isReady };
     this.#beliefs = replica.beliefs;
   }
 
   onStored(writes: readonly StoreWrite[], changes: readonly StoreChange[]): void {
-    const { disks, replica } = this.#options;
-    writes.forEach((write, at) => disks.onStored(this.#writer, write, changes[at]!, replica.isReady));
+    const { disks } = this.#options;
+    writes.forEach((write, at) => disks.onStored(this.#writer, write, changes[at]!));
   }
 
   /** Wraps the machine of the process. */

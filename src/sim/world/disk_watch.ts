@@ -15,7 +15,12 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import { compareVersions, descends, type Version } from "../../versions/version.ts";
 import { DiskCopy, nameOf, versionsIn } from "./disk_copy.ts";
-import type { SimWorld } from "./sim_world.ts";
+
+/** The part of `SimWorld` that the checks use. */
+interface CheckedWorld {
+  readonly stepCount: number;
+  breakInvariant(id: ReplicaId, invariant: string, detail: string): void;
+}
 
 /** A process, as far as the checks need to know it. */
 export interface Writer {
@@ -24,6 +29,8 @@ export interface Writer {
   /** The configuration that the process runs now. */
   readonly config: ClusterConfig;
   readonly startStep: number;
+  /** Until it is ready, a process deletes only keyspaces that were purged. */
+  readonly isReady: () => boolean;
 }
 
 /** A client's write that its coordinator has begun to store. */
@@ -52,7 +59,7 @@ export class DiskWatch {
   readonly synced: KnownWrite[] = [];
   /** The number of `synced` writes when a directory last went back. Beliefs about these may be wrong. */
   excusedCount = 0;
-  readonly #world: SimWorld;
+  readonly #world: CheckedWorld;
   readonly #disks = new Map<ReplicaId, DiskCopy>();
   readonly #lostDisks: DiskCopy[] = [];
   /** The replicas that were added again with the directory that they had before their removal. */
@@ -65,7 +72,7 @@ export class DiskWatch {
   readonly #standing = new Map<ByteString, Set<KnownWrite>>();
   readonly #collectedKeyspaces = new Set<string>();
 
-  constructor(world: SimWorld) {
+  constructor(world: CheckedWorld) {
     this.#world = world;
   }
 
@@ -120,11 +127,11 @@ export class DiskWatch {
     return stamp <= (this.#goneUntil.get(storeKey) ?? 0);
   }
 
-  /** Checks and notes a synced write. Before a process `isReady`, it deletes only keyspaces that were purged. */
-  onStored(writer: Writer, { key, value }: StoreWrite, change: StoreChange, isReady: boolean): void {
+  /** Checks and notes a synced write. */
+  onStored(writer: Writer, { key, value }: StoreWrite, change: StoreChange): void {
     writer.disk.set(key, change.new);
     if (key[0] !== "d") return;
-    const keyspace = isReady ? eventualKeyspaceOf(writer.config, key) : undefined;
+    const keyspace = writer.isReady() ? eventualKeyspaceOf(writer.config, key) : undefined;
     if (keyspace === undefined) {
       const isPurge = value.length === 1 && isDrop(value);
       if (isPurge) { for (const { stamp } of versionsIn(change.old)) this.#noteGone(key, stamp); }

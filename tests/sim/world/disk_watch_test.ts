@@ -43,7 +43,7 @@ class Disks {
 
   writer(id: string): Writer {
     const { config, world } = this.run;
-    return { id, config, disk: world.disks!.diskOf(id), startStep: world.stepCount };
+    return { id, config, disk: world.disks!.diskOf(id), startStep: world.stepCount, isReady: () => true };
   }
 
   /** Makes a version an acknowledged write of r1. */
@@ -65,7 +65,7 @@ class Disks {
     const writer = this.writer(id);
     const old = writer.disk.records.get(key);
     const change = { old, new: mergeOf(writer.config)(key, old, value) };
-    this.run.world.disks!.onStored(writer, { key, value }, change, true);
+    this.run.world.disks!.onStored(writer, { key, value }, change);
   }
 
   removeTombstone(id: string): void {
