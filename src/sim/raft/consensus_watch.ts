@@ -1,0 +1,130 @@
+/**
+ * Checks the rules of Raft, and of the votes on the configuration, at the event that breaks them. `group_watch.ts`
+ * notices only the harm, such as two leaders in one term, which most broken rules cause in few runs.
+ *
+ * A check must not share its source with what it checks. So the checks compare what a member believes and does with
+ * the messages that it has received, and with the writes that the disks have synced (`stored_group.ts`). Almost all of
+ * them also hold after a loss of data, because they ask only whether a member has had a good reason.
+ * @module
+ */
+import type { ByteString } from "../../base/bytes.ts";
+import type { VoterState } from "../../consensus/register.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import { entriesOf } from "../../placement/store_pages.ts";
+import type { KeyRange, Now, StoreReader, StoreWrite } from "../../ports.ts";
+import type { Agreed } from "../../protocol/agreed.ts";
+import type { Ticket } from "../../replica/core/event.ts";
+import type { Machine } from "../../replica/runner.ts";
+import { replicaOf } from "../../replica/strong/member_names.ts";
+import type { GroupObserver } from "../../replica/strong/observer.ts";
+import { MemberWatch } from "./member_watch.ts";
+import { type Report, StoredGroup } from "./stored_group.ts";
+import { VoterWatch } from "./voter_watch.ts";
+import type { GroupFacts } from "./watched.ts";
+
+/** The keys that `groupKey` builds. */
+const GROUP_KEYS: KeyRange = { begin: "r" as ByteString, end: "s" as ByteString };
+
+/** A process that has opened its store. */
+export interface StartedProcess {
+  readonly id: ReplicaId;
+  readonly store: StoreReader;
+  /** The stored vote on the configuration; undefined to leave those votes unchecked. */
+  readonly vote: VoterState<Agreed> | undefined;
+  readonly isOldCopy: boolean;
+  readonly report: Report;
+}
+
+/** The hooks through which one process is checked. */
+export interface ProcessWatch {
+  observing(keyspace: string, observer: GroupObserver): GroupObserver;
+  watching(machine: Machine): Machine;
+}
+
+/** The checks of one run. */
+export class ConsensusWatch {
+  /** By replica, and then by keyspace. */
+  readonly #disks = new Map<ReplicaId, Map<string, StoredGroup>>();
+  readonly #groups = new Map<string, GroupFacts>();
+  #hasOldCopies = false;
+
+  /** Reads the groups in the store of a new process. Throws if the store is damaged, as the replica's own read would. */
+  onStart({ id, store, vote, isOldCopy, report }: StartedProcess): ProcessWatch {
+    this.#hasOldCopies ||= isOldCopy;
+    for (const disk of this.#disks.get(id)?.values() ?? []) disk.clear();
+    for (const { key, value } of entriesOf(store, GROUP_KEYS)) this.#put(id, { key, value });
+    const voter = vote && new VoterWatch(vote, report);
+    const storing = new Map<Ticket, readonly StoreWrite[]>();
+    let stepNow: Now = { monotonicMs: 0, wallMs: 0 };
+    return {
+      observing: (keyspace, observer) => ({
+        onLeader: observer.onLeader.bind(observer),
+        onCommit: observer.onCommit.bind(observer),
+        onContradiction: observer.onContradiction.bind(observer),
+        onEntryLost: observer.onEntryLost.bind(observer),
+        onMember: (member, raft) =>
+          new MemberWatch({
+            self: member.identity.self,
+            member,
+            raft,
+            disk: this.#diskOf(id, keyspace),
+            diskOf: (name) => this.#diskOf(replicaOf(name), keyspace),
+            group: this.#factsOf(`${keyspace} ${member.identity.name[0]} ${member.identity.generation}`),
+            mayBeForked: () => this.#hasOldCopies,
+            now: () => stepNow,
+            report: inKeyspace(keyspace, report),
+          }),
+      }),
+      watching: (machine) => ({
+        step: (now, event) => {
+          stepNow = now;
+          voter?.onEvent(event);
+          if (event.kind === "stored") {
+            if (event.result.kind === "applied") this.#onStored(id, storing.get(event.ticket)!, report);
+            storing.delete(event.ticket);
+          }
+          const effects = machine.step(now, event);
+          for (const effect of effects) {
+            if (effect.kind === "store") storing.set(effect.ticket, effect.writes);
+            else voter?.onEffect(effect);
+          }
+          return effects;
+        },
+      }),
+    };
+  }
+
+  #onStored(id: ReplicaId, writes: readonly StoreWrite[], report: Report): void {
+    const own = writes.filter(({ key }) => key[0] === "r");
+    if (own.length === 0) return;
+    for (const [keyspace, batch] of Map.groupBy(own, ({ key }) => keyspaceOf(key))) {
+      const write = (): void => batch.forEach((each) => this.#put(id, each));
+      this.#diskOf(id, keyspace).checkBatch(write, inKeyspace(keyspace, report));
+    }
+  }
+
+  #put(id: ReplicaId, { key, value }: StoreWrite): void {
+    const keyspace = keyspaceOf(key);
+    this.#diskOf(id, keyspace).put(key[keyspace.length + 2]!, key, value);
+  }
+
+  #diskOf(id: ReplicaId, keyspace: string): StoredGroup {
+    if (!this.#disks.has(id)) this.#disks.set(id, new Map());
+    const disks = this.#disks.get(id)!;
+    if (!disks.has(keyspace)) disks.set(keyspace, new StoredGroup());
+    return disks.get(keyspace)!;
+  }
+
+  #factsOf(group: string): GroupFacts {
+    if (!this.#groups.has(group)) this.#groups.set(group, { commit: 0, boundUntilMs: new Map() });
+    return this.#groups.get(group)!;
+  }
+}
+
+function keyspaceOf(groupKey: ByteString): string {
+  return groupKey.slice(1, groupKey.indexOf("\0"));
+}
+
+function inKeyspace(keyspace: string, report: Report): Report {
+  return (invariant, detail) => report(invariant, `keyspace ${keyspace}, ${detail}`);
+}

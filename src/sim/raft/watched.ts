@@ -1,0 +1,40 @@
+/** What the checks of one member share. @module */
+import type { MemberName, Membership } from "../../consensus/messages.ts";
+import type { Raft } from "../../consensus/raft.ts";
+import type { Command } from "../../messages/command.ts";
+import type { GroupBody } from "../../messages/group.ts";
+import type { Now } from "../../ports.ts";
+import type { ObservedMember } from "../../replica/strong/observer.ts";
+import type { Report, StoredGroup } from "./stored_group.ts";
+
+/** What outlasts the processes of one generation of a group. */
+export interface GroupFacts {
+  /** The greatest index that any member has committed. */
+  commit: number;
+  /** When the last lease grant that each member has sent ends, on the monotonic clock of that member. */
+  readonly boundUntilMs: Map<MemberName, number>;
+}
+
+export interface Watched {
+  readonly self: MemberName;
+  readonly member: ObservedMember;
+  readonly raft: Raft<Command>;
+  readonly disk: StoredGroup;
+  readonly diskOf: (name: MemberName) => StoredGroup;
+  readonly group: GroupFacts;
+  /** Whether a directory was put back from an old copy, so that the group may have lost committed entries. */
+  readonly mayBeForked: () => boolean;
+  readonly now: () => Now;
+  readonly report: Report;
+}
+
+/** The message that Raft is handling. */
+export interface Received {
+  readonly from: MemberName;
+  readonly body: GroupBody;
+}
+
+/** Counts on its own, so that a fault in `consensus/quorum.ts` does not blind the checks too. */
+export function holdsForMost({ voters }: Membership, holds: (voter: MemberName) => boolean): boolean {
+  return 2 * voters.filter(holds).length > voters.length;
+}
