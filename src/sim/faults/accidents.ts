@@ -1,10 +1,12 @@
 /** Starts and ends the faults that need no operator: those of processes, links, clocks and disks. @module */
 import type { HistoryFault } from "../../checker/history/history.ts";
+import type { Message } from "../../messages/envelope.ts";
 import type { Fault, FaultKind } from "../scenario/scenario.ts";
 import type { SimNetwork } from "../world/sim_network.ts";
 import type { Death, SimReplica } from "../world/sim_replica.ts";
 import type { SimWorld } from "../world/sim_world.ts";
 import type { Disturbances } from "./disturbances.ts";
+import { momentOf } from "./moments.ts";
 import { isRole, resolveRoles } from "./roles.ts";
 
 /** Allows for the rounding of stamps, and for the small headroom that a waiting clock stores (`replica/core/clock.ts`). */
@@ -47,6 +49,9 @@ interface Countdown {
   count: number;
 }
 
+/** The faults that can act on a message that is about to leave. */
+const OF_MESSAGES: readonly FaultKind[] = ["partition", "one_way", "slow_link"];
+
 export const TOO_LATE = "the faults ended before its time";
 
 export class Accidents {
@@ -66,6 +71,7 @@ export class Accidents {
   readonly #armed: Strike[] = [];
   readonly #awaitingSync: Countdown[] = [];
   readonly #awaitingPiece: Countdown[] = [];
+  readonly #awaitingMoment: Strike[] = [];
   /** The faults that are scheduled for later, each with the reason to report if it is cancelled first. */
   readonly #postponed = new Set<{ readonly fault: Strike; readonly reason: string }>();
   /** Incremented by `cancel`, which thereby cancels the scheduled starts and ends of faults. */
@@ -100,6 +106,7 @@ export class Accidents {
         if (fault.onAck) this.#armed.push(fault);
         else if (fault.onSync) this.#awaitingSync.push({ fault, count: fault.count });
         else if (fault.onPiece) this.#awaitingPiece.push({ fault, count: fault.count });
+        else if (fault.onMoment) this.#awaitingMoment.push(fault);
         else this.strike(fault);
       });
     }
@@ -115,6 +122,22 @@ export class Accidents {
     this.postpone(fault, { ms: fault.delayMs, reason: TOO_LATE }, () => {
       if (this.#admit(fault)) this.strike({ ...fault, replicas });
     });
+  }
+
+  /** Called when a replica is about to send a message. Triggers the next fault that waits for this moment. */
+  onSent(sender: string, message: Message): void {
+    if (this.#awaitingMoment.length === 0 || message.type !== "group") return;
+    const moment = momentOf(message.body);
+    const at = this.#awaitingMoment.findIndex(({ onMoment }) => onMoment === moment);
+    if (at < 0) return;
+    const fault = this.#awaitingMoment.splice(at, 1)[0]!;
+    const strike = (): void => {
+      if (this.#admit(fault)) {
+        this.strike(fault.replicas.length > 0 ? fault : { ...fault, replicas: [sender] });
+      }
+    };
+    if (OF_MESSAGES.includes(fault.kind)) strike();
+    else this.postpone(fault, { ms: fault.delayMs, reason: TOO_LATE }, strike);
   }
 
   /** Called when a disk starts a sync. Triggers the fault that waits for this sync. */
@@ -146,6 +169,7 @@ export class Accidents {
     for (const fault of this.#armed.splice(0)) this.skip(fault, "no write was acknowledged in time");
     for (const { fault } of this.#awaitingSync.splice(0)) this.skip(fault, "the disk did not sync in time");
     for (const { fault } of this.#awaitingPiece.splice(0)) this.skip(fault, "no segment was filled in time");
+    for (const fault of this.#awaitingMoment.splice(0)) this.skip(fault, "its moment did not come in time");
     for (const { fault, reason } of this.#postponed) this.skip(fault, reason);
     this.#postponed.clear();
   }

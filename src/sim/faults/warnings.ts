@@ -64,7 +64,7 @@ function fieldList(fields: readonly Field[]): string {
  * listed, so that a file may spell out all fields.
  */
 function ignoredFields(fault: Fault): Field[] {
-  const defaults = { ...NO_FAULT, onPiece: false };
+  const defaults = { ...NO_FAULT, onPiece: false, onMoment: undefined };
   const used = ["atMs", ...triggerFields(fault), ...FIELDS[fault.kind]];
   // Do not warn of the seed of a wipe: the generator gives each wipe a seed, and a shrunk scenario keeps it.
   if (fault.kind === "wipe") used.push("seed");
@@ -73,10 +73,11 @@ function ignoredFields(fault: Fault): Field[] {
   );
 }
 
-function triggerFields({ onAck, onSync, onPiece }: Fault): Field[] {
+function triggerFields({ onAck, onSync, onPiece, onMoment }: Fault): Field[] {
   if (onAck) return ["onAck", "delayMs"];
   if (onSync) return ["onSync", "delayMs", "count", "replicas"];
-  return onPiece ? ["onPiece", "delayMs", "count", "replicas"] : [];
+  if (onPiece) return ["onPiece", "delayMs", "count", "replicas"];
+  return onMoment ? ["onMoment", "delayMs"] : [];
 }
 
 function unmetNeed(fault: Fault, { cluster, clocks, faults, disk }: Scenario): string | undefined {

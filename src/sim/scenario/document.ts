@@ -17,6 +17,7 @@ import {
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { type Level, LEVELS, parseLevel } from "../../protocol/level.ts";
 import { type Load, loadSteps } from "../clients/load.ts";
+import { MOMENTS } from "../faults/moments.ts";
 import { isRole, ROLES } from "../faults/roles.ts";
 import {
   type Backlog,
@@ -262,6 +263,7 @@ const FAULT: Shape<Fault> = {
     onAck: FLAG,
     onSync: FLAG,
     onPiece: FLAG,
+    onMoment: oneOf(MOMENTS),
     delayMs: DURATION,
     skewMs: NUMBER,
     firstMs: WHOLE,
@@ -273,7 +275,7 @@ const FAULT: Shape<Fault> = {
     change: WHOLE,
     seed: WHOLE,
   },
-  defaults: { ...NO_FAULT, onPiece: undefined },
+  defaults: { ...NO_FAULT, onPiece: undefined, onMoment: undefined },
 };
 
 /** The fields of a step that need the library. */

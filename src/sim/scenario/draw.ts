@@ -7,6 +7,7 @@ import { Random } from "../../base/random.ts";
 import { SESSIONS_PER_MILLE } from "./draw_base.ts";
 import { withBacklogs, withOverwrites, withSlowWatcher } from "./draw_backlogs.ts";
 import { withCalmMoves } from "./draw_calm_moves.ts";
+import { withElections } from "./draw_elections.ts";
 import { withLeaseFaults } from "./draw_lease.ts";
 import type { DrawOptions } from "./draw_options.ts";
 import { withFailFast, withOutage } from "./draw_outage.ts";
@@ -72,6 +73,9 @@ const REST_MS = 120_000;
 /** Chance that an ordinary scenario with programs gets a program whose event loop is busy during partitions. */
 const BUSY_PER_MILLE = 600;
 
+/** Chance of each episode of `withElections` in an ordinary scenario. With only strong keyspaces, all are drawn. */
+const ELECTIONS_PER_MILLE = 500;
+
 /** Generates the scenario for a seed. */
 export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
   const scenario = drawAnyKind(seed, given);
@@ -87,6 +91,7 @@ function drawAnyKind(seed: number, given: DrawOptions): Scenario {
   if (given.lease) return drawLeased(seed, given);
   if (given.restarts) return drawRestarts(seed);
   if (given.scans) return withScans(drawWithOptions(seed, given));
+  if (given.mode === "strong" && !given.faults) return withElections(drawWithOptions(seed, given), 1000);
   if (Object.keys(given).length > 0) return drawWithOptions(seed, given);
   const kind = KINDS.find(({ stream, perMille }) => Random.of(seed, stream).chance(perMille));
   return kind === undefined ? drawOrdinary(seed) : kind.draw(seed);
@@ -95,7 +100,8 @@ function drawAnyKind(seed: number, given: DrawOptions): Scenario {
 function drawOrdinary(seed: number): Scenario {
   const scenario = withSomeKillsClean(drawWithOptions(seed, {}, { stepFactor: stepFactorOf(seed) }));
   const isBusy = scenario.clients.library && Random.of(seed, "busy").chance(BUSY_PER_MILLE);
-  return isBusy ? withBusyProgram(scenario) : withScans(withPieces(scenario));
+  if (isBusy) return withBusyProgram(scenario);
+  return withElections(withScans(withPieces(scenario)), ELECTIONS_PER_MILLE);
 }
 
 /**
