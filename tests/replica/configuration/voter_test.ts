@@ -9,6 +9,7 @@ import { configOf } from "../../harness/replica_stage.ts";
 
 const file = configOf({ memberCount: 3 });
 const ballot = { round: 5000, by: "r2" };
+const KEPT = true;
 const QUESTIONS: VoterQuestion<Agreed>[] = [
   { kind: "prepare", number: 1, ballot },
   { kind: "accept", number: 1, ballot, value: { content: file.content } },
@@ -28,7 +29,7 @@ for (const question of QUESTIONS) {
     voter.answer(question, (answer) => answers.push(answer));
     assertEquals(voter.latest.vote.promised, ballot);
     voter.change({ vote: { chosen: voter.chosen, abstains: true } });
-    while (writes.length > 0) writes.shift()!(true);
+    while (writes.length > 0) writes.shift()!(KEPT);
     assertEquals(voter.durable.stored.vote.promised, undefined, "the vote has never been on disk");
     assertEquals(answers.map(({ isGranted, abstains }) => [isGranted, abstains]), [[false, true]]);
   });

@@ -76,7 +76,7 @@ Deno.test("Votes that are not on disk are reported", async () => {
 Deno.test("An acknowledgement of entries that are not on disk is reported", async () => {
   const { answer } = Following.prototype;
   const broken = await brokenWith(Following.prototype, {
-    answer() {
+    answer(): ReturnType<typeof answer> {
       return answer.call(this, Infinity);
     },
   });
@@ -101,7 +101,7 @@ Deno.test("A log that keeps a conflicting entry is reported", async () => {
 Deno.test("A read without a confirmed round is reported, although its answer is right", async () => {
   const { onAnswered } = ReadRounds.prototype;
   const broken = await brokenWith(ReadRounds.prototype, {
-    onAnswered(round) {
+    onAnswered(round): readonly number[] {
       return onAnswered.call(this, round + 1);
     },
   });
