@@ -3,6 +3,7 @@ import { crc32 } from "../../base/crc32.ts";
 import { TraceHash } from "../../base/hash.ts";
 import { Random } from "../../base/random.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
+import { ConsensusWatch } from "../raft/consensus_watch.ts";
 import { ActivityMeter } from "./activity_meter.ts";
 import { DiskWatch } from "./disk_watch.ts";
 import { EventQueue } from "./event_queue.ts";
@@ -32,6 +33,7 @@ const COMPLAINTS_MAX = 100;
 export class SimWorld {
   readonly queue = new EventQueue();
   readonly activity = new ActivityMeter();
+  readonly consensus = new ConsensusWatch();
   readonly seed: number;
   /** Undefined if all replicas run this checkout. */
   readonly releaseOf: ReleaseOf | undefined;
