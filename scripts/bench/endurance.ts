@@ -1,7 +1,6 @@
 /** `--endurance`: a steady, mixed load on the shipped program, to show whether anything grows with time. @module */
 import { setTimeout as delay } from "node:timers/promises";
 import { join } from "@std/path";
-import { usageOf } from "../../src/cli/local/os_process.ts";
 import type { TestMember } from "../../src/testing/cluster_toml.ts";
 import { LocalCluster } from "../../tests/harness/processes.ts";
 import { printError } from "../print.ts";
@@ -12,6 +11,7 @@ import { KEYSPACES, MixedLoad } from "./mixed_load.ts";
 import type { BenchOptions } from "./options.ts";
 import { micro, type Report, tableReport } from "./report.ts";
 import { build } from "./scans.ts";
+import { usageOf } from "./process_usage.ts";
 
 const ROW_COUNT = 10;
 const SAMPLES_PER_ROW = 100;

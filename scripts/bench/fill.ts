@@ -2,11 +2,11 @@
 import { join } from "@std/path";
 import { printError } from "../print.ts";
 import { attempt } from "../../src/base/attempt.ts";
-import { usageOf } from "../../src/cli/local/os_process.ts";
 import { commandOf } from "./measurement.ts";
 import type { BenchOptions } from "./options.ts";
 import type { Report } from "./report.ts";
 import type { Quartet } from "./stores.ts";
+import { usageOf } from "./process_usage.ts";
 
 /**
  * Disk and memory usage are first measured after about this many puts. A run that has no more than this many

@@ -4,12 +4,12 @@
  */
 import type { TestMember } from "../../src/testing/cluster_toml.ts";
 import { SystemCallTrace } from "../../tests/harness/system_calls.ts";
-import { type ProcessUsage, usageOf } from "../../src/cli/local/os_process.ts";
 import { operationName, type Run } from "./dialects.ts";
 import type { LoadCommand, LoadResult } from "./load_command.ts";
 import type { LoadProcesses } from "./load_process.ts";
 import { type BenchOptions, coordinatorOf } from "./options.ts";
 import { ratioOf, type Spread, spreadOf, takeTurns } from "./rounds.ts";
+import { type ProcessUsage, usageOf } from "./process_usage.ts";
 
 /** The running servers of a store. Disposing stops them and removes their data. */
 export interface System extends AsyncDisposable {

@@ -1,7 +1,6 @@
 /** `--watches`: what many watches cost their program, the servers and other clients, beside etcd. @module */
 import { setTimeout as sleep } from "node:timers/promises";
 import { join } from "@std/path";
-import { usageOf } from "../../src/cli/local/os_process.ts";
 import { plural } from "../report/plural.ts";
 import { ROOT } from "../repository.ts";
 import { disposable } from "./interrupt.ts";
@@ -15,6 +14,7 @@ import { type Report, tableReport } from "./report.ts";
 import { spreadOf, spreadText, takeTurns } from "./rounds.ts";
 import { build } from "./scans.ts";
 import { ETCD, putsOn, start, type Store, STRONG } from "./steady.ts";
+import { usageOf } from "./process_usage.ts";
 
 const STORES: readonly Store[] = [STRONG, ETCD];
 const CALLS_IN_FLIGHT = 64;

@@ -1,7 +1,6 @@
 /** `--ycsb` and `--grow`: ordinary records through the library, with default levels and settings. @module */
 import { setTimeout as delay } from "node:timers/promises";
 import { join, resolve } from "@std/path";
-import { usageOf } from "../../src/cli/local/os_process.ts";
 import { commitOf } from "../../src/host/commit.ts";
 import { eventually } from "../../src/testing/eventually.ts";
 import { ClusterClient } from "../../tests/harness/cluster_client.ts";
@@ -21,6 +20,7 @@ import { micro, milliseconds, type Report, tableReport } from "./report.ts";
 import { ratioOf, spreadOf, spreadText, takeTurns } from "./rounds.ts";
 import { build } from "./scans.ts";
 import { leaderOf, PEERS } from "./stores.ts";
+import { usageOf } from "./process_usage.ts";
 
 type Store = Omit<System, "operations"> & { readonly title: string };
 type Checkout = Store & { readonly cluster: LocalCluster };

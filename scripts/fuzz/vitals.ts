@@ -5,8 +5,8 @@
  */
 import type { Caller } from "../../src/client/caller.ts";
 import type { LocalCluster } from "../../tests/harness/processes.ts";
-import { usageOf } from "../../src/cli/local/os_process.ts";
 import { sleep } from "./budget.ts";
+import { usageOf } from "../bench/process_usage.ts";
 
 const EVERY_MS = 250;
 const STATUS_EVERY = 4;

@@ -7,7 +7,6 @@ import { judgeReadValues } from "./causal/read_values.ts";
 import { judgeSessions } from "./causal/sessions.ts";
 import { judgeConvergenceInTime } from "./convergence.ts";
 import type { History } from "./history/history.ts";
-import { parseHistory } from "./history/parser.ts";
 import { judgeKeptWritesOf } from "./kept_writes.ts";
 import { judgeLinearizability } from "./register/linearizability.ts";
 import { hasLost } from "./register/register.ts";
@@ -35,14 +34,6 @@ export const MODELS: readonly Model[] = ["linearizable", "quorum", "sessions", "
 /** The model named by `text`, or undefined. */
 export function parseModel(text: string): Model | undefined {
   return MODELS.find((model) => model === text);
-}
-
-/** Parses and checks an encoded history. The verdict is `unknown` if the history is malformed. */
-export function judge(text: string, model: Model): Verdict {
-  const parsed = parseHistory(text);
-  if (parsed.ok) return judgeHistory(parsed.value, model);
-  const problems = parsed.failure.map(({ line, message }) => `line ${line}: ${message}`);
-  return { outcome: "unknown", sentence: `the history is malformed: ${problems.join("; ")}` };
 }
 
 /** Checks a parsed history against the model and returns the verdict. */

@@ -27,9 +27,6 @@ export type ClusterTable = Readonly<Record<string, unknown>>;
  */
 export const FORMAT = 5;
 
-/** The steps of a change that moves keys. */
-export type MoveStep = "copy" | "hand over";
-
 /** A placement whose list of replicas (`on`) is explicit. */
 type FullyPlaced = Required<Placed>;
 

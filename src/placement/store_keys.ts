@@ -209,15 +209,10 @@ export function keyspaceOfDataKey(storeKey: ByteString): string {
   return storeKey.slice(1, storeKey.indexOf("\0"));
 }
 
-/** The store key of a hint. */
-export function hintKey(target: ReplicaId, keyspace: string, key: ByteString): ByteString {
-  return `h${target}\0${keyspace}\0${key}` as ByteString;
-}
-
 /** The range of all hints. */
 export const HINT_RANGE: KeyRange = rangeOf("h");
 
-/** The parts of a store key made by `hintKey`. */
+/** The parts of the store key of a hint, which is `h`, the target, NUL, the keyspace, NUL and the key. */
 export function partsOfHintKey(
   storeKey: ByteString,
 ): { target: ReplicaId; keyspace: string; key: ByteString } {

@@ -101,11 +101,6 @@ export function descends(a: Version, b: Version): boolean {
   return (a.origin === b.origin && a.stamp === b.stamp) || covers(a.seen, b.origin, b.stamp);
 }
 
-/** Whether neither version descends from the other. */
-export function concurrent(a: Version, b: Version): boolean {
-  return !descends(a, b) && !descends(b, a);
-}
-
 /**
  * The total order of writes: by stamp, then by origin. This order extends the causal order, because the stamp of a
  * version is greater than all stamps in its `seen` and `deps`. The result is zero only if both stamp and origin are

@@ -5,11 +5,12 @@
  */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Locator, Page } from "playwright-core";
-import { type ClusterOptions, PATIENT } from "../../src/testing/cluster_toml.ts";
+import type { ClusterOptions } from "../../src/testing/cluster_toml.ts";
 import { eventually } from "../../src/testing/eventually.ts";
 import { LocalCluster } from "../harness/processes.ts";
 import { ask, Members, met, pickView } from "../harness/view_members.ts";
 import { assertAccessible, browserTest, launch } from "./chromium.ts";
+import { PATIENT } from "../harness/cluster_file.ts";
 
 const KEYSPACES = {
   // Only a get repairs a copy here.

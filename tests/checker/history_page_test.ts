@@ -1,8 +1,9 @@
 /** Checks every example of `src/manual/histories.md` and `testdata/histories.txt`. @module */
 import { assert, assertEquals } from "@std/assert";
-import { encodeHistory } from "../../src/checker/history/encoder.ts";
 import { parseHistory } from "../../src/checker/history/parser.ts";
-import { judge, MODELS, parseModel } from "../../src/checker/judge.ts";
+import { MODELS, parseModel } from "../../src/checker/judge.ts";
+import { judge } from "../harness/judge_text.ts";
+import { encodeHistory } from "../../scripts/sim/encode_history.ts";
 
 const page = await Deno.readTextFile(new URL("../../src/manual/histories.md", import.meta.url));
 /** More histories, with the same marks. */

@@ -1,9 +1,9 @@
 /** Tests of `src/checker/history/parser.ts` and `encoder.ts`. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import * as fc from "fast-check";
-import { encodeHistory } from "../../src/checker/history/encoder.ts";
 import { compareVersions, heldKey, type History, type Operation } from "../../src/checker/history/history.ts";
 import { HISTORY_LINE_CHARS_MAX, parseHistory } from "../../src/checker/history/parser.ts";
+import { encodeHistory } from "../../scripts/sim/encode_history.ts";
 
 const HEADER = `{"type":"history","format":1,"levels":{"TWO":2}}`;
 

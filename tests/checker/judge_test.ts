@@ -1,7 +1,6 @@
 /** Histories with exactly one violation, each with a corrected twin. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { encodeHistory } from "../../src/checker/history/encoder.ts";
-import { judge, judgeHistory, type Model } from "../../src/checker/judge.ts";
+import { judgeHistory, type Model } from "../../src/checker/judge.ts";
 import { history } from "./history_notation.ts";
 import type { WrongCase } from "./wrong_case.ts";
 import { WRONG_CAUSALITY } from "./wrong_causality.ts";
@@ -9,6 +8,8 @@ import { WRONG_QUORUMS } from "./wrong_quorums.ts";
 import { WRONG_REGISTERS } from "./wrong_registers.ts";
 import { WRONG_SESSIONS } from "./wrong_sessions.ts";
 import { WRONG_SIBLINGS } from "./wrong_siblings.ts";
+import { judge } from "../harness/judge_text.ts";
+import { encodeHistory } from "../../scripts/sim/encode_history.ts";
 
 const CASES: readonly WrongCase[] = [
   ...WRONG_REGISTERS,

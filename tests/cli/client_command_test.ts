@@ -2,10 +2,10 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import { quartetCommand } from "../../src/testing/quartet_command.ts";
-import { PATIENT } from "../../src/testing/cluster_toml.ts";
 import { binaryUnderTest, clusterTest, LocalCluster, runCommand, runQuartet } from "../harness/processes.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
 import { typedDeno } from "../../src/cli/local/program.ts";
+import { PATIENT } from "../harness/cluster_file.ts";
 
 Deno.test("an invalid command line exits with 2 and a message with the fix, before any connection is opened", async () => {
   const cases: [string[], string][] = [

@@ -34,7 +34,7 @@ import { keyPlaceOf } from "../../src/cli/view/key_place.ts";
 import type { Comparison } from "../../src/cli/workload/ends.ts";
 import { parseWorkload } from "../../src/cli/workload/plan.ts";
 import { workloadObject } from "../../src/cli/workload/verb.ts";
-import { dataKey, hintKey } from "../../src/placement/store_keys.ts";
+import { dataKey } from "../../src/placement/store_keys.ts";
 import type { Failure } from "../../src/protocol/failure.ts";
 import type { Change, Held } from "../../src/protocol/reply.ts";
 import { encodeHint } from "../../src/replica/feed/old_hint.ts";
@@ -44,7 +44,8 @@ import { decodeReply } from "../../src/transport/codec/reply.ts";
 import { encodeRecord } from "../../src/versions/record.ts";
 import { clusterTest } from "../harness/processes.ts";
 import { StoredDirectory } from "./replica/stored_directory.ts";
-import { PATIENT } from "../../src/testing/cluster_toml.ts";
+import { PATIENT } from "../harness/cluster_file.ts";
+import { hintKey } from "../harness/hint_key.ts";
 
 type Fields = Record<string, unknown>;
 

@@ -4,9 +4,9 @@
  * @module
  */
 import { Random } from "../../src/base/random.ts";
-import { pause } from "../../src/cli/local/os_process.ts";
 import type { RealCluster } from "../../src/testing/real_cluster.ts";
 import type { RealFault } from "../../src/testing/real_fault.ts";
+import { pause } from "./pause.ts";
 
 /** The seed of tests on real processes; `deno task test` draws it. */
 export const SEED = Number(Deno.env.get("QUARTET_SEED") ?? Date.now() % 1_000_000);

@@ -6,7 +6,7 @@
 import { assert } from "@std/assert";
 import type { Result } from "../../src/base/failure.ts";
 import { Random } from "../../src/base/random.ts";
-import { type ClusterTable, configOf as agreedConfigOf, type MoveStep } from "../../src/config/agreed.ts";
+import { type ClusterTable, configOf as agreedConfigOf } from "../../src/config/agreed.ts";
 import type { ClusterConfig } from "../../src/config/cluster.ts";
 import { keyspacesOf } from "../../src/placement/keyspace.ts";
 import { dataKey } from "../../src/placement/store_keys.ts";
@@ -57,7 +57,7 @@ export interface StageOptions {
   readonly others?: Readonly<Record<string, unknown>>;
   readonly settings?: Readonly<Record<string, number>>;
   /** The options before a move of keys, and the step of the move. */
-  readonly moving?: { readonly from: StageOptions; readonly step: MoveStep };
+  readonly moving?: { readonly from: StageOptions; readonly step: "copy" | "hand over" };
   /** The keyspaces whose move has ended. */
   readonly moved?: readonly string[];
   /** Replaces the options above. */

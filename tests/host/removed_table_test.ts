@@ -1,5 +1,4 @@
 /** Tests of a damaged table that was set aside, on a real disk. @module */
-import { pause } from "../../src/cli/local/os_process.ts";
 import { readConfigFile } from "../../src/config/file/config_file.ts";
 import { Host } from "../../src/host/host.ts";
 import { HostLog } from "../../src/host/log.ts";
@@ -7,6 +6,7 @@ import { ClusterClient } from "../harness/cluster_client.ts";
 import { writeClusterToml } from "../../src/testing/cluster_toml.ts";
 import { assertEquals } from "@std/assert";
 import { join } from "@std/path";
+import { pause } from "../harness/pause.ts";
 
 /** The replica looks for missing files once a second. */
 const LOOKS_MS = 1500;

@@ -10,7 +10,6 @@ import {
   encodeStamp,
   FEED_LOG_RANGE,
   feedLogKey,
-  hintKey,
   keyOfDataKey,
   keyspaceOfDataKey,
   partsOfHintKey,
@@ -20,6 +19,7 @@ import { decodeHint, encodeDelivered, encodeHint, mergeHints } from "../../src/r
 import { decodeLogged, encodeLogged } from "../../src/replica/feed/log_record.ts";
 import { mergeOf, mergeStored } from "../../src/replica/merge.ts";
 import { decodeRecord, encodeRecord } from "../../src/versions/record.ts";
+import { hintKey } from "../harness/hint_key.ts";
 
 function record(stamp: number, value = "x"): Uint8Array {
   return encodeRecord([{ stamp, origin: "r1.a", value }]);

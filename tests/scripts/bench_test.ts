@@ -7,9 +7,9 @@ import { measure, type Row } from "../../scripts/bench/measurement.ts";
 import { coordinatorOf, parseBenchOptions } from "../../scripts/bench/options.ts";
 import { spreadOf, takeTurns } from "../../scripts/bench/rounds.ts";
 import { PEERS, startQuartet } from "../../scripts/bench/stores.ts";
-import { usageOf } from "../../src/cli/local/os_process.ts";
 import { UsageError } from "../../src/cli/text/arguments.ts";
 import { hasProgram, unless, WHY_NOT_LINUX } from "../harness/abilities.ts";
+import { usageOf } from "../../scripts/bench/process_usage.ts";
 
 Deno.test("The output of wrk and ab is read, with all errors", () => {
   const wrk = "  12345 requests in 3.00s, 4.10MB read\nRequests/sec:   4115.50\nTransfer/sec:      1.37MB\n";

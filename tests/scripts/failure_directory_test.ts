@@ -4,11 +4,11 @@ import { join } from "@std/path";
 import { parse } from "smol-toml";
 import type { keepFailure } from "../../scripts/sim/failure_directory.ts";
 import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
-import { judge } from "../../src/checker/judge.ts";
 import { parseScenario } from "../../src/sim/scenario/document.ts";
 import type { runScenario } from "../../src/sim/simulation.ts";
 import { missedWrites } from "../harness/missed_writes.ts";
 import { type CommandResult, runCommand } from "../harness/processes.ts";
+import { judge } from "../harness/judge_text.ts";
 
 Deno.test("The files of a failure contain a scenario that fails again, its events, history, timeline and command", async () => {
   await using copy = await PlantedCopy.make(["skip_read_repair"], ["src", "scripts"]);

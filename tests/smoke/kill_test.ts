@@ -1,9 +1,9 @@
 /** Kills all replicas in the middle of writes, with their directories on a real disk. @module */
 import { assertEquals } from "@std/assert";
-import { PATIENT } from "../../src/testing/cluster_toml.ts";
 import { eventually } from "../../src/testing/eventually.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
 import { clusterTest } from "../harness/processes.ts";
+import { PATIENT } from "../harness/cluster_file.ts";
 
 // `/tmp` may be in memory.
 if (Deno.build.os === "linux") Deno.env.set("TMPDIR", "/var/tmp");

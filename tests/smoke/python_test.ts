@@ -1,8 +1,8 @@
 /** Runs the examples of the manual's page "Python". @module */
-import { PATIENT } from "../../src/testing/cluster_toml.ts";
 import { requiredInCi, whyNoProgram } from "../harness/abilities.ts";
 import { clusterTest } from "../harness/processes.ts";
 import { helloWithFragments, installClient, keyspacesWith, runExample, urlsOf } from "../harness/python.ts";
+import { PATIENT } from "../harness/cluster_file.ts";
 
 clusterTest(
   requiredInCi(await whyNoProgram("python3"), "The Python examples work, although the first address is dead"),

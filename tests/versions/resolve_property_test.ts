@@ -12,7 +12,6 @@ import {
 import { type Resolution, resolve, type Versions } from "../../src/versions/resolve.ts";
 import {
   compareVersions,
-  concurrent,
   contextOf,
   covers,
   descends,
@@ -87,7 +86,6 @@ Deno.test("Descent is a partial order on closed vectors", () => {
     assert(descends(a, a));
     if (descends(a, b) && descends(b, a)) assertEquals(compareVersions(a, b), 0);
     if (descends(a, b) && descends(b, c)) assert(descends(a, c), "transitive");
-    assertEquals(concurrent(a, b), !descends(a, b) && !descends(b, a));
   }));
 });
 

@@ -1,4 +1,4 @@
-/** Encodes a history as NDJSON (`histories.md`), either all at once or line by line during a run. @module */
+/** Encodes a history as NDJSON (`histories.md`), line by line during a run. @module */
 import {
   heldVersions,
   type History,
@@ -8,15 +8,6 @@ import {
   type Snapshot,
 } from "./history.ts";
 import { HISTORY_FORMAT } from "./parser.ts";
-
-/** Encodes a whole history. */
-export function encodeHistory(history: History): string {
-  const lines = [encodeHeader(history), ...eventsByTime(history)];
-  for (const [key, replicas] of history.holders ?? []) lines.push(encodeHolders(key, replicas));
-  for (const snapshot of history.snapshots ?? []) lines.push(encodeSnapshot(snapshot));
-  if (history.inconclusive !== undefined) lines.push(encodeInconclusive(history.inconclusive));
-  return lines.join("");
-}
 
 /** Encodes the header, which is the first line. */
 export function encodeHeader(
@@ -77,20 +68,6 @@ export function encodeCopies(copies: number): string {
   return line({ type: "copies", copies });
 }
 
-/** Encodes invocations, completions, faults and disk losses in chronological order. */
-function eventsByTime({ operations, faults = [], diskLosses }: History): string[] {
-  const events: { readonly ms: number; readonly text: string }[] = [];
-  for (const fault of faults) events.push({ ms: fault.atMs, text: encodeFault(fault) });
-  for (const loss of diskLosses) events.push({ ms: loss.atMs, text: encodeDiskLoss(loss) });
-  // The operations are sorted first. Why: if a client's operation ends when its next operation begins, the
-  // completion must come first.
-  for (const operation of [...operations].sort((a, b) => a.invokedMs - b.invokedMs)) {
-    events.push({ ms: operation.invokedMs, text: encodeInvocation(operation) });
-    events.push({ ms: completionMs(operation), text: encodeCompletion(operation) });
-  }
-  return events.sort((a, b) => a.ms - b.ms).map(({ text }) => text);
-}
-
 /** Encodes the invocation of an operation. */
 export function encodeInvocation(operation: Omit<Operation, "endedMs" | "outcome" | "acked">): string {
   const { client, op, key, value, expected, required, coordinator, invokedMs } = operation;
@@ -140,7 +117,8 @@ function nameOf({ stamp, origin }: HistoryVersion): HistoryVersion {
   return { stamp, origin };
 }
 
-function completionMs({ outcome, invokedMs, endedMs, gaveUpMs = invokedMs }: Operation): number {
+/** The time in the line that completes an operation. */
+export function completionMs({ outcome, invokedMs, endedMs, gaveUpMs = invokedMs }: Operation): number {
   return outcome === "info" ? gaveUpMs : endedMs;
 }
 

@@ -4,7 +4,7 @@ import { linesOf } from "../../../src/cli/console/script.ts";
 import { parseArguments, UsageError } from "../../../src/cli/text/arguments.ts";
 import { placeText } from "../../../src/config/cluster.ts";
 import { answered, clusterTest, runQuartet } from "../../harness/processes.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const OPTIONS = {
   inProcess: true,

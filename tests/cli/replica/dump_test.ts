@@ -7,7 +7,6 @@ import {
   dataKey,
   feedLogKey,
   groupKey,
-  hintKey,
   KEYS_KEY,
   memberKey,
   tombstoneKey,
@@ -23,6 +22,7 @@ import { unless, whyNoProgram } from "../../harness/abilities.ts";
 import { binaryUnderTest, runCommand } from "../../harness/processes.ts";
 import { Terminal } from "../../harness/terminal.ts";
 import { StoredDirectory } from "./stored_directory.ts";
+import { hintKey } from "../../harness/hint_key.ts";
 
 const [DAMAGED, MISUSE] = [9, 64];
 

@@ -5,8 +5,8 @@ import { fail, ok } from "../../../src/base/failure.ts";
 import { UsageError } from "../../../src/cli/text/arguments.ts";
 import { REPAIR, type RepairAnswer, repairLines } from "../../../src/cli/verbs/repair.ts";
 import type { RepairedPeer } from "../../../src/protocol/reply.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { clusterTest } from "../../harness/processes.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 // deno-lint-ignore no-boolean-literal-for-arguments
 const PLAIN = { paintOut: pc.createColors(false), widthOut: undefined };

@@ -4,7 +4,7 @@ import { connect } from "../../../src/client/library/connect.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest } from "../../harness/processes.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const secret = "a secret of the lab";
 

@@ -5,8 +5,8 @@ import { QuartetError } from "../../../src/client/library/quartet_error.ts";
 import type { Operation } from "../../../src/protocol/request.ts";
 import { clusterTest } from "../../harness/processes.ts";
 import { type Answer, errorOf, RECEIPT, type Received, ScriptedReplica } from "./scripted_replica.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { resultsOfFailed } from "../../harness/batches.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const STRONG = { ...RECEIPT, level: "LINEARIZABLE" } as const;
 

@@ -1,8 +1,8 @@
 /** Tests of changes of the agreed configuration while the cluster runs, on real processes. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, type LocalCluster } from "../../harness/processes.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const RING = { main: { keys: "text", replication: 2, partitioner: "consistent-hash" } };
 const KEYS = Array.from({ length: 20 }, (_, index) => `k${index}`);

@@ -1,8 +1,8 @@
 /** A cluster that grows from one replica, whose cluster file lists no other member. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { dirname, join } from "@std/path";
-import { removeReplicas } from "../../../src/testing/cluster_toml.ts";
 import { LocalCluster, runQuartetProcess } from "../../harness/processes.ts";
+import { removeReplicas } from "../../harness/cluster_file.ts";
 
 /** Adds the table that a refusal names to the cluster file. */
 async function obey(refusal: string, { config }: LocalCluster): Promise<void> {

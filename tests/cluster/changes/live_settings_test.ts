@@ -5,12 +5,12 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import { print } from "../../../scripts/print.ts";
-import { pause } from "../../../src/cli/local/os_process.ts";
 import { connect } from "../../../src/client/library/connect.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 import { clusterTest, LocalCluster } from "../../harness/processes.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
+import { pause } from "../../harness/pause.ts";
 
 const CHANGES = Number(Deno.env.get("QUARTET_SETTING_CHANGES") ?? 17);
 const CLIENTS = 16;

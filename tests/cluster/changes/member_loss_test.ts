@@ -2,9 +2,9 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import { unless, WHY_NOT_LINUX } from "../../harness/abilities.ts";
-import { PATIENT_PEERS, removeReplicas } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, LocalCluster } from "../../harness/processes.ts";
+import { PATIENT_PEERS, removeReplicas } from "../../harness/cluster_file.ts";
 
 const RING = { main: { keys: "text", replication: 2, partitioner: "consistent-hash" } };
 

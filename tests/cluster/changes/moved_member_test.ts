@@ -1,9 +1,9 @@
 /** Commands whose cluster file has another address for a member than the agreed configuration. @module */
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { gunzipSync } from "node:zlib";
-import { PATIENT_PEERS } from "../../../src/testing/cluster_toml.ts";
 import { answered, clusterTest, runQuartet } from "../../harness/processes.ts";
 import { freePorts } from "../../transport/fake_replica.ts";
+import { PATIENT_PEERS } from "../../harness/cluster_file.ts";
 
 clusterTest("A member is reached at its agreed address, although the file has that of a dead machine", {
   inProcess: true,

@@ -1,13 +1,13 @@
 /** Upgrades a cluster that this release refuses to start as it is, with only the edits that `--check` names. @module */
 import { assert, assertEquals } from "@std/assert";
 import { join } from "@std/path";
-import { removeReplicas } from "../../../src/testing/cluster_toml.ts";
 import { generateSecret } from "../../../src/transport/secret_proof.ts";
 import { requiredInCi } from "../../harness/abilities.ts";
 import { Installation, LAST_RELEASE, whyNoRelease } from "../../harness/last_release.ts";
 import { pickPort } from "../../harness/ports.ts";
 import { LocalCluster, runCommand, runQuartetProcess, withLogs } from "../../harness/processes.ts";
 import { untilMoreWritten, WorkloadProcess } from "../../harness/workload_process.ts";
+import { removeReplicas } from "../../harness/cluster_file.ts";
 
 const MODELS = { items: "quorum", ledger: "linearizable" };
 

@@ -1,11 +1,12 @@
 /** How commands end after Ctrl-C, and programs after `close`. @module */
 import { assert, assertEquals } from "@std/assert";
-import { findProcess, pause } from "../../../src/cli/local/os_process.ts";
+import { findProcess } from "../../../src/cli/local/os_process.ts";
 import { WATCH } from "../../../src/cli/verbs/data/watch.ts";
 import { ECHO_MS } from "../../../src/base/interrupts.ts";
 import { unless, whyNoProgram } from "../../harness/abilities.ts";
 import { clusterTest, runCommand } from "../../harness/processes.ts";
 import { KEYS, Terminal } from "../../harness/terminal.ts";
+import { pause } from "../../harness/pause.ts";
 
 const LEDGER = { replicas: 1, inProcess: true, keyspaces: { ledger: { keys: "text", mode: "strong" } } };
 const NO_TERMINAL = await whyNoProgram("script", "bash");

@@ -4,10 +4,10 @@ import { dirname, join, toFileUrl } from "@std/path";
 import { ROOT } from "../../../scripts/repository.ts";
 import { QUARTET_VERSION } from "../../../src/base/quartet_version.ts";
 import { attempt } from "../../../src/base/attempt.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { requiredInCi, whyNoProgram } from "../../harness/abilities.ts";
 import { clusterTest, runCommand } from "../../harness/processes.ts";
 import { keyspacesWith, pythonExamples, runExample, urlsOf } from "../../harness/python.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 /** Debian keeps the wheels of the build tools here. pip takes them from there instead of PyPI. */
 const WHEELS = "/usr/share/python-wheels";

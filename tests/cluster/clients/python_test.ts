@@ -5,7 +5,6 @@ import { ROOT } from "../../../scripts/repository.ts";
 import { linesOf } from "../../../src/cli/console/script.ts";
 import { connect } from "../../../src/client/library/connect.ts";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { generateSecret } from "../../../src/transport/secret_proof.ts";
 import { requiredInCi, whyNoProgram } from "../../harness/abilities.ts";
@@ -18,6 +17,7 @@ import {
   runExample,
   urlsOf,
 } from "../../harness/python.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const WHY_NOT = await whyNoProgram("python3");
 

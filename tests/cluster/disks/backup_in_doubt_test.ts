@@ -1,8 +1,8 @@
 /** A backup that cannot read everything saves the rest beside the last good file, and fails. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { PATIENT_PEERS } from "../../../src/testing/cluster_toml.ts";
 import { generateSecret } from "../../../src/transport/secret_proof.ts";
 import { clusterTest, type LocalCluster, runQuartet } from "../../harness/processes.ts";
+import { PATIENT_PEERS } from "../../harness/cluster_file.ts";
 
 const KEYSPACES = { main: { keys: "text" }, ledger: { keys: "text", mode: "strong" } };
 

@@ -4,10 +4,10 @@ import { gunzipSync } from "node:zlib";
 import { decodeText } from "../../../src/base/bytes.ts";
 import { parseClusterConfig } from "../../../src/config/cluster.ts";
 import { parse } from "smol-toml";
-import { PATIENT_PEERS } from "../../../src/testing/cluster_toml.ts";
 import { runInProcess } from "../../harness/command_line.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, type LocalCluster } from "../../harness/processes.ts";
+import { PATIENT_PEERS } from "../../harness/cluster_file.ts";
 
 const KEYSPACES = {
   main: { keys: "text", replication: 3, default_level: "QUORUM" },

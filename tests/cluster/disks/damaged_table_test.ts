@@ -7,10 +7,10 @@ import { Table } from "../../../src/storage/table/table.ts";
 import { tableNumbers } from "../../../src/storage/table/table_writer.ts";
 import { DenoDisk } from "../../../src/host/deno_disk.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { flipBit } from "../../harness/damage.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest } from "../../harness/processes.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const KEY_COUNT = 600;
 

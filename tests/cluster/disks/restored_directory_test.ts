@@ -2,9 +2,9 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { StartError } from "../../../src/cli/local/replica_process.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, runCommand } from "../../harness/processes.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const KEYSPACES = {
   main: { keys: "text", replication: 1, partitioner: "consistent-hash" },

@@ -3,10 +3,10 @@ import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes 
 import { join } from "@std/path";
 import { StartError } from "../../../src/cli/local/replica_process.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
-import { PATIENT_PEERS } from "../../../src/testing/cluster_toml.ts";
 import { flipBit, newestLog } from "../../harness/damage.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, type LocalCluster } from "../../harness/processes.ts";
+import { PATIENT_PEERS } from "../../harness/cluster_file.ts";
 
 const VALUES = Object.fromEntries(Array.from({ length: 256 }, (_, key) => [String(key), `value ${key}`]));
 

@@ -1,9 +1,9 @@
 /** The verdict on real replicas, in `status` and in the metrics, and the files for Prometheus. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { unless, whyNoProgram } from "../../harness/abilities.ts";
-import { PATIENT_PEERS } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, runCommand } from "../../harness/processes.ts";
+import { PATIENT_PEERS } from "../../harness/cluster_file.ts";
 
 const OPTIONS = { inProcess: true, replicas: 3, http: true, top: { faults: true }, settings: PATIENT_PEERS };
 

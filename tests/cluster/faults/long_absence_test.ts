@@ -6,9 +6,9 @@
 import { assert, assertEquals } from "@std/assert";
 import { print } from "../../../scripts/print.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, type LocalCluster, runQuartet } from "../../harness/processes.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const KEYS = Number(Deno.env.get("QUARTET_MISSED_KEYS") ?? 1100);
 const ROUNDS = 10;

@@ -3,10 +3,10 @@
  * @module
  */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { PATIENT_PEERS } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 import { clusterTest, type LocalCluster } from "../../harness/processes.ts";
+import { PATIENT_PEERS } from "../../harness/cluster_file.ts";
 
 const ALL_IDS = ["r1", "r2", "r3", "r4"];
 

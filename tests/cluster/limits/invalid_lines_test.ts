@@ -3,10 +3,10 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { CONNECTIONS_MAX, FILES_RESERVED } from "../../../src/protocol/limits.ts";
 import { unless, whyNoProgram } from "../../harness/abilities.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, LocalCluster } from "../../harness/processes.ts";
 import { RawClient } from "../../transport/fake_replica.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const MIB = 1024 * 1024;
 

@@ -4,9 +4,9 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import { ClusterClient } from "../../harness/cluster_client.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, type LocalCluster } from "../../harness/processes.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const MIB = 1024 * 1024;
 

@@ -4,10 +4,10 @@ import { attempt } from "../../../src/base/attempt.ts";
 import { print } from "../../../scripts/print.ts";
 import { requiredInCi } from "../../harness/abilities.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { MemoryGroups, whyNoMemoryGroup } from "../../harness/memory_groups.ts";
 import { LocalCluster } from "../../harness/processes.ts";
 import { sized } from "../../harness/sized.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const MIB = 2 ** 20;
 

@@ -6,12 +6,12 @@
 import { assert, assertEquals } from "@std/assert";
 import { join } from "@std/path";
 import { manualPage } from "../../../src/manual/manual.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { findProgram, requiredInCi, WHY_NOT_LINUX } from "../../harness/abilities.ts";
 import { LocalCluster, withLogs } from "../../harness/processes.ts";
 import { sized } from "../../harness/sized.ts";
 import { askOnce, type RawAnswer } from "../../http/raw_http.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const ROLL_COUNT = sized(1, 10);
 const IS_FULL = ROLL_COUNT > 1;

@@ -17,11 +17,11 @@ import {
   NAMES,
   Openssl,
 } from "../../harness/certificate_sets.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { derOf, Impostor } from "../../harness/impostor.ts";
 import { LocalCluster, runCommand, runQuartet, withLogs } from "../../harness/processes.ts";
 import { REPLICA_PROTOCOL_VERSION } from "../../../src/protocol/protocol_version.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const NO_OPENSSL = await whyNoProgram("openssl");
 const SECRET = "sixteen characters or more";

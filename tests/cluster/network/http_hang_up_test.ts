@@ -6,12 +6,12 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { createSecureContext } from "node:tls";
 import { jsonResponse } from "../../../src/http/server/exchange.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { authorityCertificate, replicaCertificate } from "../../../src/transport/tls/issue.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 import { clusterTest } from "../../harness/processes.ts";
 import { EchoServer, RawHttp } from "../../http/raw_http.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const MAIN = "/v1/keyspaces/main/keys";
 const LEDGER = "/v1/keyspaces/ledger/keys";

@@ -2,10 +2,11 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { Connection } from "../../../src/client/connection.ts";
 import type { FaultRequest } from "../../../src/protocol/request.ts";
-import { type ClusterOptions, PATIENT } from "../../../src/testing/cluster_toml.ts";
+import type { ClusterOptions } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, type LocalCluster } from "../../harness/processes.ts";
 import { askOnce, encodeRequest, type RawAnswer, RawHttp } from "../../http/raw_http.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const TEXT = { keys: "text", partitioner: "all", replication: 3 };
 const OPTIONS: ClusterOptions = {

@@ -1,11 +1,12 @@
 /** Tests of the HTTP API of real replicas: valid and invalid requests, and strong keyspaces. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { PATIENT, type TestMember } from "../../../src/testing/cluster_toml.ts";
+import type { TestMember } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, LocalCluster, runQuartet } from "../../harness/processes.ts";
 import { parsePrometheus } from "../../http/prometheus_text.ts";
 import { pickPort } from "../../harness/ports.ts";
 import { RawHttp } from "../../http/raw_http.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const KEYSPACES = { main: { keys: "byte" }, items: { keys: "text", replication: 2, default_level: "ONE" } };
 

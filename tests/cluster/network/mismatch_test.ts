@@ -5,10 +5,10 @@ import { StartError } from "../../../src/cli/local/replica_process.ts";
 import { readStored } from "../../../src/start/find_cluster.ts";
 import { siteAt } from "../../../src/start/site.ts";
 import { isUnjoined } from "../../../src/replica/configuration/stored.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import type { TestMember } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, type LocalCluster, runQuartet } from "../../harness/processes.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const SECRET = "a secret of more than sixteen characters";
 

@@ -7,8 +7,9 @@ import { TcpLink } from "../../../src/client/tcp_link.ts";
 import type { Request } from "../../../src/protocol/request.ts";
 import { REQUEST_RIGHTS, routeRight } from "../../../src/protocol/rights.ts";
 import { generateSecret } from "../../../src/transport/secret_proof.ts";
-import { PATIENT, type TestMember } from "../../../src/testing/cluster_toml.ts";
+import type { TestMember } from "../../../src/testing/cluster_toml.ts";
 import { clusterTest, type LocalCluster, runQuartet } from "../../harness/processes.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const SECRET = generateSecret();
 const TEXT = { keys: "text", partitioner: "all", replication: 2, default_level: "ALL" };

@@ -9,7 +9,6 @@ import type { SecurityStatus } from "../../../src/protocol/status.ts";
 import { generateSecret } from "../../../src/transport/secret_proof.ts";
 import { authorityCertificate, replicaCertificate } from "../../../src/transport/tls/issue.ts";
 import { requiredInCi, whyNoProgram } from "../../harness/abilities.ts";
-import { PATIENT_PEERS } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import {
   answered,
@@ -19,6 +18,7 @@ import {
   runQuartet,
   withLogs,
 } from "../../harness/processes.ts";
+import { PATIENT_PEERS } from "../../harness/cluster_file.ts";
 
 const SECRET = generateSecret();
 const KEYSPACES = {

@@ -1,9 +1,9 @@
 /** Tests of values that expire on real processes: command line, console, HTTP and restarts. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { connect } from "../../../src/client/library/connect.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { clusterTest, type LocalCluster } from "../../harness/processes.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const OPTIONS = {
   replicas: 3,

@@ -1,10 +1,11 @@
 /** `quartet client lock` on real processes. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { join } from "@std/path";
-import { findProcess, pause } from "../../../src/cli/local/os_process.ts";
+import { findProcess } from "../../../src/cli/local/os_process.ts";
 import { connect } from "../../../src/client/library/connect.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, runQuartetProcess } from "../../harness/processes.ts";
+import { pause } from "../../harness/pause.ts";
 
 const LEDGER = { replicas: 1, inProcess: true, keyspaces: { ledger: { keys: "text", mode: "strong" } } };
 

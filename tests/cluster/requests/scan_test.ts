@@ -4,9 +4,9 @@ import { quartetCommand } from "../../../src/testing/quartet_command.ts";
 import type { Page } from "../../../src/protocol/reply.ts";
 import type { Request, WireKey } from "../../../src/protocol/request.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
-import { PATIENT_PEERS } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { binaryUnderTest, clusterTest } from "../../harness/processes.ts";
+import { PATIENT_PEERS } from "../../harness/cluster_file.ts";
 
 const ITEMS = { keys: "text", partitioner: "consistent-hash", replication: 3, default_level: "QUORUM" };
 const MAIN = { keys: "text", partitioner: "all", replication: 4, default_level: "QUORUM" };

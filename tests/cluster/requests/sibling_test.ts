@@ -1,7 +1,7 @@
 /** Tests of siblings on real processes: writes on both sides of a partition, and their resolution. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { PATIENT_PEERS } from "../../../src/testing/cluster_toml.ts";
 import { clusterTest, type LocalCluster } from "../../harness/processes.ts";
+import { PATIENT_PEERS } from "../../harness/cluster_file.ts";
 
 /** The fields in the output of `--json` that these tests use. */
 interface Answer {

@@ -6,9 +6,9 @@ import { ROOT } from "../../../scripts/repository.ts";
 import { StartError } from "../../../src/cli/local/replica_process.ts";
 import type { Status } from "../../../src/protocol/status.ts";
 import { unless, WHY_NOT_LINUX, whyNoMount } from "../../harness/abilities.ts";
-import { PATIENT_PEERS } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { type CommandResult, LocalCluster, runCommand, runQuartet } from "../../harness/processes.ts";
+import { PATIENT_PEERS } from "../../harness/cluster_file.ts";
 
 const SECRET = "0123456789 correct horse";
 /** The exit codes: try again later, change something, and repair damaged data. */

@@ -4,9 +4,10 @@
  */
 import { assertEquals, assertMatch } from "@std/assert";
 import { headlineOf } from "../../../src/checker/headline.ts";
-import { judge, type Model } from "../../../src/checker/judge.ts";
+import type { Model } from "../../../src/checker/judge.ts";
 import { askStore } from "../../../src/cli/workload/http_store.ts";
 import { runQuartet } from "../../harness/processes.ts";
+import { judge } from "../../harness/judge_text.ts";
 
 const LOOPBACK = { hostname: "127.0.0.1", port: 0, onListen: () => {} };
 

@@ -6,11 +6,11 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import * as fc from "fast-check";
 import { Clock, WAIT_MS_MAX } from "../../../src/replica/core/clock.ts";
 import { encodeStamp, STAMP_CEILING_KEY } from "../../../src/placement/store_keys.ts";
-import { roundTripMessages } from "../../../src/transport/codec/message.ts";
 import { STAMP_MAX, stampOf, wallMsOf } from "../../../src/versions/stamp.ts";
 import type { Version } from "../../../src/versions/version.ts";
 import { ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
+import { roundTripMessages } from "../../harness/round_trip.ts";
 
 /** A stamp a minute ahead of the stage's clock. */
 const AHEAD = stampOf(STAGE_WALL_MS + 60_000);

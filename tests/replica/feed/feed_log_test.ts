@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { WAIT_MS_MAX } from "../../../src/replica/core/clock.ts";
 import { type ByteString, utf8ByteString } from "../../../src/base/bytes.ts";
-import { feedLogKey, hintKey } from "../../../src/placement/store_keys.ts";
+import { feedLogKey } from "../../../src/placement/store_keys.ts";
 import { encodeHint } from "../../../src/replica/feed/old_hint.ts";
 import { decodeLogged, encodeLogged } from "../../../src/replica/feed/log_record.ts";
 import { encodeRecord } from "../../../src/versions/record.ts";
@@ -10,6 +10,7 @@ import { stampOf } from "../../../src/versions/stamp.ts";
 import { ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 import { hintsSent, r4Status, refusalOf, withHintsForR4 } from "./hint_stages.ts";
+import { hintKey } from "../../harness/hint_key.ts";
 
 Deno.test("H8: the record of a write batch is removed when all have acknowledged", () => {
   const stage = ReplicaStage.whole();

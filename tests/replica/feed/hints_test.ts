@@ -1,13 +1,13 @@
 /** Tests of the delivery of hints, on real replicas: `src/replica/feed/hinted_handoff.ts` (H9). @module */
 import { assert, assertEquals } from "@std/assert";
 import { utf8ByteString } from "../../../src/base/bytes.ts";
-import { hintKey } from "../../../src/placement/store_keys.ts";
 import { encodeHint } from "../../../src/replica/feed/old_hint.ts";
 import { encodeRecord } from "../../../src/versions/record.ts";
 import { stampOf } from "../../../src/versions/stamp.ts";
 import { ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 import { hintsSent, r4Status, refusalOf, withHintsForR4 } from "./hint_stages.ts";
+import { hintKey } from "../../harness/hint_key.ts";
 
 /** A cluster in which `holder` has 1200 hints for r2, which is down. */
 function withManyHints(holder = "r1"): StagedCluster {

@@ -10,9 +10,9 @@ import { assert, assertEquals } from "@std/assert";
 import { format } from "node:util";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
-import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { clusterTest } from "../../harness/processes.ts";
 import { EXAMPLES, moduleOf } from "../../client/library/doc_examples.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 
 const KEYSPACES = { ledger: { mode: "strong", keys: "text", replication: 3 } };
 const CARTS = { keys: "text", siblings: true, replication: 3 };

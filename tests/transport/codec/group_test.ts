@@ -5,8 +5,8 @@ import type { Membership } from "../../../src/consensus/messages.ts";
 import type { Command, CommandResult } from "../../../src/messages/command.ts";
 import type { GroupBody, GroupMessage } from "../../../src/messages/group.ts";
 import { parseGroupMessage } from "../../../src/transport/codec/group.ts";
-import { roundTripMessages } from "../../../src/transport/codec/message.ts";
 import { STAMP_MAX } from "../../../src/versions/stamp.ts";
+import { roundTripMessages } from "../../harness/round_trip.ts";
 
 const count = fc.maxSafeNat();
 const flag = fc.constant(true as const);

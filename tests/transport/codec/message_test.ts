@@ -11,14 +11,10 @@ import {
 } from "../../../src/protocol/limits.ts";
 import type { Message } from "../../../src/messages/envelope.ts";
 import type { ForwardedMessage } from "../../../src/messages/reads_and_writes.ts";
-import {
-  encodeMessage,
-  parseMessage,
-  parseMessageLine,
-  roundTripMessages,
-} from "../../../src/transport/codec/message.ts";
+import { encodeMessage, parseMessage, parseMessageLine } from "../../../src/transport/codec/message.ts";
 import { joinMessages } from "../../../src/transport/codec/ndjson.ts";
 import { STAMP_MAX } from "../../../src/versions/stamp.ts";
+import { roundTripMessages } from "../../harness/round_trip.ts";
 
 const LINE_BYTES_MAX = lineBytesMin(1024 * 1024);
 

@@ -7,12 +7,12 @@
  * @module
  */
 import { connect } from "../../../../src/client/library/exports.ts";
-import { PATIENT } from "../../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../../src/testing/eventually.ts";
 import { generateSecret } from "../../../../src/transport/secret_proof.ts";
 import { LocalCluster, withLogs } from "../../../harness/processes.ts";
 import { type Census, takeCensus } from "./census.ts";
 import { type Events, eventsOf, WITHIN_MS } from "./events.ts";
+import { PATIENT } from "../../../harness/cluster_file.ts";
 
 /** How often each frequent event happens in a round. A rare one happens once. */
 const REPEATS = 8;
