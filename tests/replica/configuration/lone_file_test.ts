@@ -23,7 +23,7 @@ for (const [change, ids] of [["an addition", "r1 r2"], ["its replacement", "r2"]
   Deno.test(`The only member refuses to grow by ${change} until its file lists another`, () => {
     const { r1, file } = alone();
     assertStringIncludes(
-      refusalOf(r1, table(ids))!,
+      refusalOf(r1, table(ids)) ?? "accepted",
       'add to the end of /etc/cluster.toml a [[replica]] table with the lines id = "r2" and address = "stage:2"',
     );
     assertEquals(r1.chosen.number, 0);
