@@ -1,23 +1,34 @@
 /**
- * Checks one process's answers to writes in eventual keyspaces: an acknowledgement names only replicas that have synced
- * the write, a late batch is refused, and a write that has left the process never fails as definite (HAZARD H15).
- * Also checks that heartbeats report only a stored lowest position.
+ * Checks one process's answers to writes in eventual keyspaces: an acknowledged write was synced by enough replicas and
+ * is later than what its coordinator had, a late batch is refused, and a write that has left the process never fails as
+ * definite (HAZARD H15). Also checks that heartbeats report only a stored lowest position.
  * @module
  */
 import { collectsTombstones } from "../../config/keyspace.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Envelope, Message } from "../../messages/envelope.ts";
 import type { WriteMessage } from "../../messages/reads_and_writes.ts";
+import { keyOfDataKey } from "../../placement/store_keys.ts";
 import { isDefinite } from "../../protocol/failure.ts";
+import { requiredCount } from "../../protocol/level.ts";
 import type { Receipt } from "../../protocol/reply.ts";
 import type { Request, RequestId } from "../../protocol/request.ts";
 import type { Beliefs } from "../../replica/beliefs.ts";
 import type { Effect, Event } from "../../replica/core/event.ts";
+import type { Stamp } from "../../versions/stamp.ts";
 import { nameOf } from "./disk_copy.ts";
-import type { DiskWatch, Writer } from "./disk_watch.ts";
+import type { DiskWatch, KnownWrite, Writer } from "./disk_watch.ts";
 import type { SimWorld } from "./sim_world.ts";
 
 type KeyWrite = Extract<Request, { readonly op: "put" | "delete" }>;
+
+/** A client's request, with the state of the process at its arrival. */
+interface Arrival {
+  readonly request: KeyWrite;
+  /** The number of the configuration. */
+  readonly number: number;
+  readonly syncedUntil: Stamp;
+}
 
 interface AnswerWatchOptions {
   readonly world: SimWorld;
@@ -30,7 +41,7 @@ interface AnswerWatchOptions {
 export class AnswerWatch {
   readonly #options: AnswerWatchOptions;
   /** The unanswered puts and deletes of clients. */
-  readonly #requests = new Map<RequestId, KeyWrite>();
+  readonly #requests = new Map<RequestId, Arrival>();
   /** For each of `#requests`, the messages that may still make it happen. */
   readonly #attempts = new Map<RequestId, Set<string>>();
   /** The request of each forward in `#attempts`. */
@@ -45,7 +56,9 @@ export class AnswerWatch {
   before(event: Event): void {
     if (event.kind === "request") {
       if (!isKeyWrite(event.request)) return;
-      this.#requests.set(event.id, event.request);
+      const { config, disk: { syncedUntil } } = this.#options.writer;
+      const number = config.agreement?.number ?? 0;
+      this.#requests.set(event.id, { request: event.request, number, syncedUntil });
       this.#attempts.set(event.id, new Set());
     } else if (event.kind === "messages") {
       for (const message of event.messages) this.#onArrival(event.from, message);
@@ -57,9 +70,9 @@ export class AnswerWatch {
     if (effect.kind !== "reply") return;
     const { id, result } = effect;
     const [attempt] = this.#attempts.get(id) ?? [];
+    if (result.ok && result.value.kind === "written") this.#onReceipt(id, result.value.receipt);
     this.#attempts.delete(id);
     this.#requests.delete(id);
-    if (result.ok && result.value.kind === "written") this.#onReceipt(result.value.receipt);
     if (result.ok || attempt === undefined || !isDefinite(result.failure)) return;
     this.#break(
       "a write that may happen does not fail as definite",
@@ -127,27 +140,52 @@ export class AnswerWatch {
     if (!isKeyWrite(forwarded)) return undefined;
     if (this.#options.writer.config.keyspaces.get(forwarded.keyspace!)?.mode !== "eventual") return undefined;
     const fitting: RequestId[] = [];
-    for (const [id, request] of this.#requests) {
+    for (const [id, { request }] of this.#requests) {
       if (request.key !== forwarded.key || valueOf(request) !== valueOf(forwarded)) continue;
       fitting.push(id);
     }
     if (fitting.length !== 1) return undefined;
-    const { keyspace = forwarded.keyspace } = this.#requests.get(fitting[0]!)!;
+    const { keyspace = forwarded.keyspace } = this.#requests.get(fitting[0]!)!.request;
     return keyspace === forwarded.keyspace ? fitting[0] : undefined;
   }
 
-  #onReceipt({ keyspace, version, acked }: Receipt): void {
+  #onReceipt(id: RequestId, receipt: Receipt): void {
+    const { keyspace, version, acked, coordinator } = receipt;
     if (version === undefined) return;
     const write = this.#options.disks.writes.get(nameOf(version));
     // A write in a strong keyspace may have the same stamp and origin.
     if (write?.keyspace.name !== keyspace) return;
     write.isAcknowledged = true;
-    const lacking = acked.find((id) => !write.storedBy.includes(id));
+    const arrival = this.#requests.get(id);
+    if (arrival !== undefined && coordinator === this.#options.writer.id) {
+      this.#checkOwn(write, receipt, arrival);
+    }
+    const lacking = acked.find((replica) => !write.storedBy.includes(replica));
     if (lacking === undefined) return;
     this.#break(
       "only replicas that have synced a write count for it",
       `${lacking} never had ${nameOf(version)}`,
     );
+  }
+
+  /** Checks an acknowledged write that this process has coordinated. */
+  #checkOwn(
+    { storeKey, version, keyspace, number }: KnownWrite,
+    { level, acked }: Receipt,
+    arrival: Arrival,
+  ): void {
+    if (version.stamp <= arrival.syncedUntil) {
+      this.#break("a write is stamped above all that its coordinator has synced", nameOf(version));
+    }
+    // If the configuration changed meanwhile, either one may have placed the write.
+    if (number !== arrival.number) return;
+    const key = keyOfDataKey(storeKey);
+    const current = { replicas: keyspace.replicasOf(key), required: requiredCount(level, keyspace.copies) };
+    for (const { replicas, required } of [current, keyspace.nextQuorumOf(key, level) ?? current]) {
+      if (replicas.filter((id) => acked.includes(id)).length >= required) continue;
+      const detail = `${nameOf(version)} at ${level} needs ${required} of ${replicas.join(", ")}`;
+      this.#break("a write reaches its level among the current and the next replicas", detail);
+    }
   }
 
   #break(invariant: string, detail: string): void {

@@ -20,6 +20,8 @@ export class DiskCopy {
   /** The step at which the directory was replaced, or lost data. */
   lostAtStep = Infinity;
   ceiling: Stamp = 0;
+  /** The greatest stamp that the running process has synced in an eventual keyspace. */
+  syncedUntil: Stamp = 0;
   floors = NO_FLOORS;
   /** The greatest lowest position that was ever stored. A directory without data may delete its floors. */
   greatestLowest: Stamp = 0;

@@ -108,6 +108,7 @@ export class DiskWatch {
     if (isRestored || (hasData && !hasGoneBack)) this.onLoss(id, "old copy");
     const disk = this.diskOf(id);
     disk.wasOpened = true;
+    disk.syncedUntil = 0;
     disk.isExact = entries !== undefined;
     if (entries === undefined) return disk;
     const before = new Map(disk.records);
@@ -138,7 +139,7 @@ export class DiskWatch {
     } else if (isDrop(value)) this.#onMovedAway(writer, keyspace, key, change);
     else if (isCollect(value)) this.#onCollected(writer, keyspace, key, change);
     else {
-      for (const version of versionsIn(value)) this.#noteSynced(writer.id, version);
+      for (const version of versionsIn(value)) this.#noteSynced(writer, version);
       if (this.#removals.has(key)) this.#expectNoReturn(writer, keyspace, key, change);
       if (keyspace.config.siblings) this.#expectEarlierSiblings(writer, key, value, change);
     }
@@ -166,7 +167,8 @@ export class DiskWatch {
     }
   }
 
-  #noteSynced(id: ReplicaId, version: Version): void {
+  #noteSynced({ id, disk }: Writer, version: Version): void {
+    disk.syncedUntil = Math.max(disk.syncedUntil, version.stamp);
     const write = this.writes.get(nameOf(version));
     if (write === undefined || write.storedBy.includes(id)) return;
     write.storedBy.push(id);
