@@ -8,7 +8,8 @@ function isInconclusive(...steps: string[]): boolean {
   for (const step of ["s1 put", "s1 get", ...steps]) {
     const [coordinator, op, code] = step.split(" ") as [string, "get" | "put", string?];
     const outcome = code === undefined ? "ok" : code === "ECONNREFUSED" ? "fail" : "info";
-    const exchange = { request: step, answer: code ?? "200", isAnswered: !code || /^\d/.test(code) };
+    const isAnswered = !code || /^\d/.test(code);
+    const exchange = { request: step, answer: code ?? "200", isAnswered, isReached: isAnswered };
     evidence.add({ coordinator, op, key: "7", value: "run.1", outcome }, exchange);
   }
   return evidence.inconclusive !== undefined;
