@@ -126,8 +126,8 @@ export class Accidents {
 
   /** Called when a replica is about to send a message. Triggers the next fault that waits for this moment. */
   onSent(sender: string, message: Message): void {
-    if (this.#awaitingMoment.length === 0 || message.type !== "group") return;
-    const moment = momentOf(message.body);
+    if (this.#awaitingMoment.length === 0) return;
+    const moment = momentOf(message);
     const at = this.#awaitingMoment.findIndex(({ onMoment }) => onMoment === moment);
     if (at < 0) return;
     const fault = this.#awaitingMoment.splice(at, 1)[0]!;

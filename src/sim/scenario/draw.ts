@@ -7,6 +7,7 @@ import { Random } from "../../base/random.ts";
 import { SESSIONS_PER_MILLE } from "./draw_base.ts";
 import { withBacklogs, withOverwrites, withSlowWatcher } from "./draw_backlogs.ts";
 import { withCalmMoves } from "./draw_calm_moves.ts";
+import { drawCollecting, drawHarriedMoves, drawSessions } from "./draw_deliveries.ts";
 import { withElections } from "./draw_elections.ts";
 import { withLeaseFaults } from "./draw_lease.ts";
 import type { DrawOptions } from "./draw_options.ts";
@@ -55,6 +56,12 @@ const KINDS: readonly Kind[] = [
   { stream: "has restarts", perMille: 50, draw: drawRestarts },
   // Only hints repair the copies, and all values have a TTL.
   { stream: "has only hints", perMille: 40, draw: drawOnlyHints },
+  // Tombstones are removed while copies are late or lost.
+  { stream: "is collecting", perMille: 110, draw: drawCollecting },
+  // Sessions meet stale copies.
+  { stream: "has stale sessions", perMille: 100, draw: drawSessions },
+  // Faults strike in each step of a move.
+  { stream: "has harried moves", perMille: 130, draw: drawHarriedMoves },
 ];
 
 /**

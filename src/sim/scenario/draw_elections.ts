@@ -5,12 +5,10 @@
  * @module
  */
 import { Random } from "../../base/random.ts";
-import { configsOf, type Fault, NO_FAULT, replicaName, type Scenario } from "./scenario.ts";
+import { type EpisodeFault, withEpisodes } from "./episodes.ts";
+import { configsOf, replicaName, type Scenario } from "./scenario.ts";
 
-const FIRST_MS = 2500;
 const EPISODE_MS = 8000;
-
-type Partly = Pick<Fault, "kind"> & Partial<Fault>;
 
 interface Stage {
   readonly random: Random;
@@ -19,8 +17,7 @@ interface Stage {
   readonly timeoutMs: number;
 }
 
-/** A short series of faults, whose times count from its beginning. */
-type Episode = (stage: Stage) => readonly Partly[];
+type Episode = (stage: Stage) => readonly EpisodeFault[];
 
 const LEADER = ["leader"];
 
@@ -67,7 +64,7 @@ const voteLate: Episode = ({ random, all, timeoutMs }) => {
 /** Acknowledgements are held up while the leadership moves away and, often, back again. */
 const answerLate: Episode = ({ random }) => [
   { kind: "slow_link", onMoment: "acknowledgement", delayMs: 1000 + random.below(1000), forMs: 1000 },
-  ...[300, 600, 900].map((atMs): Partly => ({ kind: "handover", replicas: LEADER, atMs })),
+  ...[300, 600, 900].map((atMs): EpisodeFault => ({ kind: "handover", replicas: LEADER, atMs })),
 ];
 
 /** The power fails just after a member has decided something, on that member or on all, while syncs are slow. */
@@ -87,7 +84,7 @@ const EPISODES = [divergeOnce, divergeOnce, divergeTwice, contest, voteLate, ans
 
 /** Adds episodes to a scenario that begins with a strong keyspace. Each possible episode has the chance `perMille`. */
 export function withElections(scenario: Scenario, perMille: number): Scenario {
-  const { seed, cluster, phases: { faultsMs } } = scenario;
+  const { seed, cluster } = scenario;
   const { keyspaces, settings } = configsOf(scenario)[0]!;
   const timeoutMs = settings.electionTimeoutMs;
   const isStrong = [...keyspaces.values()].some(({ mode }) => mode === "strong");
@@ -95,16 +92,6 @@ export function withElections(scenario: Scenario, perMille: number): Scenario {
   const random = Random.of(seed, "elections");
   const all = Array.from({ length: cluster.replicas }, (_, index) => replicaName(index));
   const stage = { random, all, timeoutMs: 10 * Math.ceil(timeoutMs / 10) };
-  const faults = [...scenario.faults];
-  let fromMs = FIRST_MS;
-  for (const episode of random.shuffle(EPISODES)) {
-    if (fromMs + EPISODE_MS > faultsMs) break;
-    const atMs = fromMs + random.below(1000);
-    fromMs += EPISODE_MS;
-    if (!random.chance(perMille)) continue;
-    for (const fault of episode(stage)) {
-      faults.push({ ...NO_FAULT, ...fault, atMs: atMs + (fault.atMs ?? 0) });
-    }
-  }
-  return { ...scenario, faults };
+  const episodes = EPISODES.map((episode) => () => episode(stage));
+  return withEpisodes(scenario, { random, episodes, episodeMs: EPISODE_MS, perMille });
 }

@@ -6,7 +6,8 @@
  */
 import { Random } from "../../base/random.ts";
 import { loadSteps } from "../clients/load.ts";
-import { type Fault, NO_FAULT, replicaName, type Scenario, type Step } from "./scenario.ts";
+import { beginningAt, type EpisodeFault } from "./episodes.ts";
+import { type Fault, replicaName, type Scenario, type Step } from "./scenario.ts";
 
 /**
  * Limit on the drift of a clock. The rates of two clocks then differ by up to 8 %, which is within the 10 %
@@ -27,8 +28,6 @@ const PROBE_CLIENTS_FROM = 100;
 /** The share of the scenario's own steps that is kept. */
 const KEPT_PER_MILLE = 300;
 
-type Partly = Pick<Fault, "kind"> & Partial<Fault>;
-
 const LEADER = ["leader"];
 const FOLLOWERS = Array<string>(7).fill("follower");
 
@@ -36,7 +35,7 @@ const FOLLOWERS = Array<string>(7).fill("follower");
  * The kinds of episodes. An episode is a short series of faults that tries to get a second leader elected while the
  * first still answers reads. The times of its faults count from its beginning.
  */
-const EPISODES: readonly ((random: Random) => readonly Partly[])[] = [
+const EPISODES: readonly ((random: Random) => readonly EpisodeFault[])[] = [
   // The followers' connections break, so that without the lease they would elect another leader at once.
   () => [...brokenConnections(), { kind: "partition", replicas: LEADER, atMs: 1, forMs: 2000 }],
   // All followers restart, and so forget that they have granted a lease.
@@ -76,7 +75,7 @@ const EPISODES: readonly ((random: Random) => readonly Partly[])[] = [
   ],
 ];
 
-function brokenConnections(): Partly[] {
+function brokenConnections(): EpisodeFault[] {
   return [{ kind: "reset", replicas: FOLLOWERS }];
 }
 
@@ -92,9 +91,7 @@ export function withLeaseFaults(scenario: Scenario): Scenario {
   const steps = scenario.steps.filter(() => random.chance(KEPT_PER_MILLE));
   for (let fromMs = FIRST_MS; fromMs + EPISODE_MS <= faultsMs; fromMs += EPISODE_MS) {
     const atMs = fromMs + random.below(1000);
-    for (const fault of random.pick(EPISODES)(random)) {
-      faults.push({ ...NO_FAULT, ...fault, atMs: atMs + (fault.atMs ?? 0) });
-    }
+    faults.push(...beginningAt(atMs, random.pick(EPISODES)(random)));
     steps.push(...probesAt(atMs - PROBES.beforeMs, ids, scenario));
   }
   const driftPpmMax = random.pick([0, DRIFT_PPM_MAX]);
