@@ -4,7 +4,7 @@ import type { Call } from "../../checker/calls/call.ts";
 import type { Operation } from "../../checker/history/history.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { KeyspaceConfig } from "../../config/keyspace.ts";
-import type { Failure } from "../../protocol/failure.ts";
+import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { Request } from "../../protocol/request.ts";
 import { ClientContexts } from "../clients/contexts.ts";
@@ -42,6 +42,8 @@ export interface RecorderOptions {
   readonly configs: readonly ClusterConfig[];
   /** Adds an operation to the history of a keyspace. */
   readonly record: (keyspace: string, operation: Operation) => void;
+  /** Reports a broken invariant, with the replica that it concerns. */
+  readonly report?: (replica: string, invariant: string, detail: string) => void;
 }
 
 /** The facts about a call that the recorder cannot observe, and that the program must supply. */
@@ -85,6 +87,8 @@ export class CallRecorder {
     const isQueued = this.#open.add(open).size > OPEN_CALLS_MAX;
     const end = this.#beginOperation(request, (begun, given) => {
       this.#open.delete(open);
+      // Leave out strong keyspaces, where the answer to a repeated write settles the earlier attempts too.
+      if (mode === "eventual" && op === "put") this.#checkDefinite(open, given);
       const answer = siblings && op === "get" ? this.#siblings.whole(request, given) : given;
       const { observed } = open;
       const receipt = answer.ok && "receipt" in answer.value ? answer.value.receipt : undefined;
@@ -103,13 +107,28 @@ export class CallRecorder {
     return { request, end };
   }
 
+  #checkDefinite({ unsettledAt, request }: OpenCall, answer: ReplyResult): void {
+    if (answer.ok || !isDefinite(answer.failure) || unsettledAt === undefined) return;
+    const detail = `${answer.failure.code} for key ${request.key} in ${request.keyspace}`;
+    this.#options.report?.(unsettledAt, "a call that may happen does not fail as definite", detail);
+  }
+
   /** See `SocketsOptions`. */
   onSend(sent: Sent): (answer: ReplyResult) => void {
-    const { request, replica: coordinator } = sent;
-    const keyspace = this.#keyspaceOf(request);
-    for (const open of this.#open) {
-      if (open.request.keyspace === keyspace) open.onSend(this.#options.nowMs(), sent);
-    }
+    const keyspace = this.#keyspaceOf(sent.request);
+    const calls = [...this.#open].filter((open) => open.request.keyspace === keyspace);
+    for (const open of calls) open.onSend(this.#options.nowMs(), sent);
+    const onSiblings = this.#onSendOfSiblings(keyspace, sent);
+    return (answer) => {
+      for (const open of calls) open.onAnswer(sent, answer);
+      onSiblings(answer);
+    };
+  }
+
+  #onSendOfSiblings(
+    keyspace: string,
+    { request, replica: coordinator }: Sent,
+  ): (answer: ReplyResult) => void {
     const { siblings, defaultLevel } = this.configOf(keyspace) ?? {};
     const isGetOrDelete = request.op === "get" || request.op === "delete";
     if (!siblings || !isGetOrDelete) return () => {};

@@ -4,6 +4,8 @@
  * @module
  */
 import type { Call } from "../../checker/calls/call.ts";
+import type { Result } from "../../base/failure.ts";
+import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import type { Request } from "../../protocol/request.ts";
 import type { KeyRequest } from "../clients/record.ts";
 import type { Sent } from "../world/sim_sockets.ts";
@@ -17,6 +19,8 @@ export class OpenCall {
   #sentMs = Infinity;
   #isRaised = false;
   #hasFallenBack = false;
+  /** The requests that carry this call, and have neither a reply nor a definite failure. */
+  readonly #unsettled = new Set<Sent>();
 
   constructor(request: KeyRequest) {
     this.request = request;
@@ -36,8 +40,19 @@ export class OpenCall {
     this.#releasedMs = Math.min(this.#releasedMs, nowMs);
   }
 
-  onSend(nowMs: number, { request, replica }: Sent): void {
+  /** The replica of a request that may still carry out this call; undefined if there is none. */
+  get unsettledAt(): string | undefined {
+    return [...this.#unsettled][0]?.replica;
+  }
+
+  onAnswer(sent: Sent, answer: Result<unknown, Failure>): void {
+    if (answer.ok || isDefinite(answer.failure)) this.#unsettled.delete(sent);
+  }
+
+  onSend(nowMs: number, sent: Sent): void {
+    const { request, replica } = sent;
     if (!this.#isIn(request)) return;
+    this.#unsettled.add(sent);
     this.#sentMs = Math.min(this.#sentMs, nowMs);
     this.#sentTo.add(replica);
     const isOwnLevel = "level" in request && request.level === this.request.level;

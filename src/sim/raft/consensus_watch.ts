@@ -8,8 +8,10 @@
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
 import type { VoterState } from "../../consensus/register.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
+import { keyspacesOf } from "../../placement/keyspace.ts";
 import { entriesOf } from "../../placement/store_pages.ts";
 import type { KeyRange, Now, StoreReader, StoreWrite } from "../../ports.ts";
 import type { Agreed } from "../../protocol/agreed.ts";
@@ -28,10 +30,14 @@ const GROUP_KEYS: KeyRange = { begin: "r" as ByteString, end: "s" as ByteString 
 /** A process that has opened its store. */
 export interface StartedProcess {
   readonly id: ReplicaId;
+  /** The configuration that the process runs now. */
+  readonly config: ClusterConfig;
   readonly store: StoreReader;
   /** The stored vote on the configuration; undefined to leave those votes unchecked. */
   readonly vote: VoterState<Agreed> | undefined;
   readonly isOldCopy: boolean;
+  /** Whether a simulated operator runs the replica. It may put back a copy that no live peer can recognize as old. */
+  readonly isOperated: boolean;
   readonly report: Report;
 }
 
@@ -46,11 +52,13 @@ export class ConsensusWatch {
   /** By replica, and then by keyspace. */
   readonly #disks = new Map<ReplicaId, Map<string, StoredGroup>>();
   readonly #groups = new Map<string, GroupFacts>();
-  #hasOldCopies = false;
+  /** The replicas whose directories were put back from old copies. */
+  readonly #oldCopies = new Set<ReplicaId>();
 
   /** Reads the groups in the store of a new process. Throws if the store is damaged, as the replica's own read would. */
-  onStart({ id, store, vote, isOldCopy, report }: StartedProcess): ProcessWatch {
-    this.#hasOldCopies ||= isOldCopy;
+  onStart(started: StartedProcess): ProcessWatch {
+    const { id, store, vote, isOldCopy, isOperated, report } = started;
+    if (isOldCopy) this.#oldCopies.add(id);
     for (const disk of this.#disks.get(id)?.values() ?? []) disk.clear();
     for (const { key, value } of entriesOf(store, GROUP_KEYS)) this.#put(id, { key, value });
     const voter = vote && new VoterWatch(vote, report);
@@ -70,7 +78,7 @@ export class ConsensusWatch {
             disk: this.#diskOf(id, keyspace),
             diskOf: (name) => this.#diskOf(replicaOf(name), keyspace),
             group: this.#factsOf(`${keyspace} ${member.identity.name[0]} ${member.identity.generation}`),
-            mayBeForked: () => this.#hasOldCopies,
+            mayBeForked: () => this.#oldCopies.size > (isOperated ? 0 : 1),
             now: () => stepNow,
             report: inKeyspace(keyspace, report),
           }),
@@ -80,7 +88,7 @@ export class ConsensusWatch {
           stepNow = now;
           voter?.onEvent(event);
           if (event.kind === "stored") {
-            if (event.result.kind === "applied") this.#onStored(id, storing.get(event.ticket)!, report);
+            if (event.result.kind === "applied") this.#onStored(started, storing.get(event.ticket)!);
             storing.delete(event.ticket);
           }
           const effects = machine.step(now, event);
@@ -94,13 +102,28 @@ export class ConsensusWatch {
     };
   }
 
-  #onStored(id: ReplicaId, writes: readonly StoreWrite[], report: Report): void {
+  #onStored(started: StartedProcess, writes: readonly StoreWrite[]): void {
+    const { id, report } = started;
     const own = writes.filter(({ key }) => key[0] === "r");
     if (own.length === 0) return;
     for (const [keyspace, batch] of Map.groupBy(own, ({ key }) => keyspaceOf(key))) {
       const write = (): void => batch.forEach((each) => this.#put(id, each));
-      this.#diskOf(id, keyspace).checkBatch(write, inKeyspace(keyspace, report));
+      const disk = this.#diskOf(id, keyspace);
+      const { appliedIndex } = disk;
+      disk.checkBatch(write, inKeyspace(keyspace, report));
+      if (disk.appliedIndex < appliedIndex) this.#checkGivenUp(started, keyspace, appliedIndex);
     }
+  }
+
+  /** Checks a replica that has given up its state, which had the entries up to `index`, for a snapshot or a move. */
+  #checkGivenUp({ id, config, report }: StartedProcess, name: string, index: number): void {
+    const keyspace = keyspacesOf(config).get(name);
+    // Leave out a purge, and a recovery from old copies, in which an operator gives up writes.
+    const wasPurged = Object.hasOwn(config.agreement?.purged ?? {}, name);
+    if (keyspace === undefined || wasPurged || this.#oldCopies.size > 0) return;
+    const others = config.members.filter((member) => member.id !== id && keyspace.isHeldBy(member.id));
+    if (others.some((other) => this.#diskOf(other.id, name).hasHad(index, undefined))) return;
+    report("a copy is given up whose entries no other replica has had", `keyspace ${name}, entry ${index}`);
   }
 
   #put(id: ReplicaId, { key, value }: StoreWrite): void {

@@ -22,7 +22,7 @@ export interface Watched {
   readonly disk: StoredGroup;
   readonly diskOf: (name: MemberName) => StoredGroup;
   readonly group: GroupFacts;
-  /** Whether a directory was put back from an old copy, so that the group may have lost committed entries. */
+  /** Whether old copies may have formed a majority, so that the group may have lost committed entries. */
   readonly mayBeForked: () => boolean;
   readonly now: () => Now;
   readonly report: Report;

@@ -1,7 +1,8 @@
 /**
  * Checks one process's answers to writes in eventual keyspaces: an acknowledged write was synced by enough replicas and
- * is later than what its coordinator had, a late batch is refused, and a write that has left the process never fails as
- * definite (HAZARD H15). Also checks that heartbeats report only a stored lowest position.
+ * is later than what its coordinator and its session had, a late batch is refused, a late hint is not stored, and a write
+ * that has left the process never fails as definite (HAZARD H15). Also checks that heartbeats and passes report
+ * only stored lowest positions.
  * @module
  */
 import { collectsTombstones } from "../../config/keyspace.ts";
@@ -9,15 +10,17 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Envelope, Message } from "../../messages/envelope.ts";
 import type { WriteMessage } from "../../messages/reads_and_writes.ts";
 import { keyOfDataKey } from "../../placement/store_keys.ts";
+import type { StoreWrite } from "../../ports.ts";
 import { isDefinite } from "../../protocol/failure.ts";
 import { requiredCount } from "../../protocol/level.ts";
 import type { Receipt } from "../../protocol/reply.ts";
 import type { Request, RequestId } from "../../protocol/request.ts";
+import { parseSession } from "../../protocol/tokens.ts";
 import type { Beliefs } from "../../replica/beliefs.ts";
 import type { Effect, Event } from "../../replica/core/event.ts";
 import type { Stamp } from "../../versions/stamp.ts";
-import { nameOf } from "./disk_copy.ts";
-import type { DiskWatch, KnownWrite, Writer } from "./disk_watch.ts";
+import { nameOf, versionsIn } from "./disk_copy.ts";
+import { type DiskWatch, isEventualRecord, type KnownWrite, type Writer } from "./disk_watch.ts";
 import type { SimWorld } from "./sim_world.ts";
 
 type KeyWrite = Extract<Request, { readonly op: "put" | "delete" }>;
@@ -48,6 +51,8 @@ export class AnswerWatch {
   readonly #forwards = new Map<string, RequestId>();
   /** The unanswered write batches that arrived with no stamp above the stored lowest position. */
   readonly #late = new Set<string>();
+  /** The versions that hints or read repairs have brought, although they were below the stored floor. */
+  readonly #lateVersions = new Set<string>();
 
   constructor(options: AnswerWatchOptions) {
     this.#options = options;
@@ -67,6 +72,7 @@ export class AnswerWatch {
 
   onEffect(effect: Effect): void {
     if (effect.kind === "send") return this.#onSend(effect.envelope);
+    if (effect.kind === "store") return this.#expectNoLateVersion(effect.writes);
     if (effect.kind !== "reply") return;
     const { id, result } = effect;
     const [attempt] = this.#attempts.get(id) ?? [];
@@ -82,6 +88,7 @@ export class AnswerWatch {
 
   #onArrival(from: ReplicaId, message: Message): void {
     if (message.type === "write") {
+      if (message.cause !== "put") this.#noteLateVersions(message);
       if (this.#isLate(message)) this.#late.add(`${from} ${message.round}`);
       else if (this.#late.size > 0) this.#late.delete(`${from} ${message.round}`);
     } else if (message.type === "forwarded") {
@@ -90,7 +97,28 @@ export class AnswerWatch {
       this.#forwards.delete(attempt);
       const isRefused = !message.reply.ok && isDefinite(message.reply.failure);
       if (id !== undefined && isRefused) this.#attempts.get(id)?.delete(attempt);
+    } else if ("entries" in message) {
+      // Anti-entropy and the filling of a directory may rightly bring the same versions.
+      this.#lateVersions.clear();
     }
+  }
+
+  #noteLateVersions({ entries }: WriteMessage): void {
+    const { disk } = this.#options.writer;
+    if (!disk.isExact) return;
+    for (const { keyspace, versions } of entries) {
+      const floor = disk.floors.keyspaces[keyspace]?.highestKeptFloor ?? 0;
+      for (const version of versions) if (version.stamp <= floor) this.#lateVersions.add(nameOf(version));
+    }
+  }
+
+  #expectNoLateVersion(writes: readonly StoreWrite[]): void {
+    if (this.#lateVersions.size === 0) return;
+    const records = writes.filter((write) => isEventualRecord(this.#options.writer.config, write));
+    const late = records.flatMap(({ value }) => versionsIn(value).map(nameOf)).find((name) =>
+      this.#lateVersions.has(name)
+    );
+    if (late !== undefined) this.#break("a hint or repair below the stored floor is not stored", late);
   }
 
   #isLate({ cause, entries }: WriteMessage): boolean {
@@ -126,12 +154,27 @@ export class AnswerWatch {
         this.#attempts.get(id)!.add(attempt);
         return;
       }
+      case "passed":
+        return this.#checkPass([writer.id, to[0]!], message.until ?? 0);
       case "written":
       case "refused": {
         const wasLate = this.#late.size > 0 && this.#late.delete(`${to[0]} ${message.round}`);
         if (!wasLate || message.type === "refused") return;
         return this.#break("a put below the stored lowest position is refused", `it came from ${to[0]}`);
       }
+    }
+  }
+
+  /** A pass proves nothing about the stamps at which one of its sides may still accept a write batch. */
+  #checkPass(sides: readonly ReplicaId[], until: Stamp): void {
+    for (const id of sides) {
+      const { isExact, sinceStep, greatestLowest } = this.#options.disks.diskOf(id);
+      // A directory that has replaced another may not be the one that was compared.
+      if (until <= greatestLowest || !isExact || sinceStep > 0) continue;
+      this.#break(
+        "a pass closes gaps only up to both lowest positions",
+        `${id} has stored ${greatestLowest}`,
+      );
     }
   }
 
@@ -176,6 +219,9 @@ export class AnswerWatch {
   ): void {
     if (version.stamp <= arrival.syncedUntil) {
       this.#break("a write is stamped above all that its coordinator has synced", nameOf(version));
+    }
+    if (version.stamp <= (parseSession(arrival.request.session ?? "")?.stamp ?? 0)) {
+      this.#break("a write is stamped above all that its session has seen", nameOf(version));
     }
     // If the configuration changed meanwhile, either one may have placed the write.
     if (number !== arrival.number) return;

@@ -5,18 +5,28 @@
  */
 import type { ByteString } from "../../base/bytes.ts";
 import { isMoving } from "../../config/keyspace.ts";
+import type { Envelope } from "../../messages/envelope.ts";
+import type { ReadMessage } from "../../messages/reads_and_writes.ts";
 import { keyOfDataKey } from "../../placement/store_keys.ts";
 import type { StoreChange, StoreReader, StoreWrite } from "../../ports.ts";
 import type { Beliefs } from "../../replica/beliefs.ts";
-import { isDrop } from "../../replica/configuration/surplus.ts";
+import type { Event } from "../../replica/core/event.ts";
 import type { Leaves } from "../../replica/merkle/leaves.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Machine } from "../../replica/runner.ts";
-import { isCollect } from "../../replica/tombstones/collect_record.ts";
+import { partsOf } from "../../versions/dependence.ts";
 import { directoryOrigin, type Version } from "../../versions/version.ts";
 import { AnswerWatch } from "./answer_watch.ts";
+import { CountWatch } from "./count_watch.ts";
 import { nameOf, versionsIn } from "./disk_copy.ts";
-import { describe, type DiskWatch, eventualKeyspaceOf, type KnownWrite, type Writer } from "./disk_watch.ts";
+import {
+  describe,
+  type DiskWatch,
+  eventualKeyspaceOf,
+  isEventualRecord,
+  type KnownWrite,
+  type Writer,
+} from "./disk_watch.ts";
 import { EVERYTHING } from "./sim_store.ts";
 import type { SimWorld } from "./sim_world.ts";
 
@@ -44,8 +54,9 @@ export class BeliefWatch {
   readonly #beliefs: Beliefs | undefined;
   /** The synced writes of other disks that this disk should get. Those that were asked about last come last. */
   readonly #lacked = new Set<KnownWrite>();
+  /** The reads of peers on behalf of sessions, by peer and round. */
+  readonly #reads = new Map<string, ReadMessage>();
   #seenCount = 0;
-  #excusedCount = 0;
   #turnCount = 0;
 
   constructor(options: BeliefWatchOptions) {
@@ -65,13 +76,18 @@ export class BeliefWatch {
   watching(machine: Machine): Machine {
     const { world, disks, replica } = this.#options;
     const answers = new AnswerWatch({ world, disks, writer: this.#writer, beliefs: this.#beliefs });
+    const counts = new CountWatch({ world, disks, writer: this.#writer });
     return {
       step: (now, event) => {
         answers.before(event);
+        counts.before(event);
+        this.#noteReads(event);
         const effects = machine.step(now, event);
         for (const effect of effects) {
           if (effect.kind === "store") this.#noteOwnWrites(effect.writes);
-          else answers.onEffect(effect);
+          if (effect.kind === "send") this.#checkCovered(effect.envelope);
+          answers.onEffect(effect);
+          counts.onEffect(effect);
         }
         // Check only between commits. During one, the store is ahead of what it has reported.
         if (event.kind === "turn" && replica.isReady) this.#endTurn();
@@ -89,10 +105,8 @@ export class BeliefWatch {
   #noteOwnWrites(writes: readonly StoreWrite[]): void {
     const { disks } = this.#options;
     const { id, config, disk } = this.#writer;
-    for (const { key: storeKey, value } of writes) {
-      if (storeKey[0] !== "d" || value.length === 0 || isCollect(value) || isDrop(value)) continue;
-      const keyspace = eventualKeyspaceOf(config, storeKey);
-      if (keyspace === undefined) continue;
+    for (const { key: storeKey, value } of writes.filter((write) => isEventualRecord(config, write))) {
+      const keyspace = eventualKeyspaceOf(config, storeKey)!;
       for (const version of versionsIn(value)) {
         if (!version.origin.startsWith(`${id}.`) || disks.writes.has(nameOf(version))) continue;
         const number = config.agreement?.number ?? 0;
@@ -112,6 +126,34 @@ export class BeliefWatch {
     world.breakInvariant(id, "every stamp is below the stored ceiling", describe(storeKey, version));
   }
 
+  #noteReads(event: Event): void {
+    if (event.kind !== "messages") return;
+    for (const message of event.messages) {
+      if (message.type === "read" && message.vector) {
+        this.#reads.set(`${event.from} ${message.round}`, message);
+      }
+    }
+  }
+
+  /** Checks an answer that claims to have all writes of some entries of a session (HAZARD H12). */
+  #checkCovered({ to, message }: Envelope): void {
+    if (message.type !== "answer" || message.covered === undefined) return;
+    const { id, world } = this.#options;
+    const { keyspace, vector } = this.#reads.get(`${to[0]} ${message.round}`)!;
+    if (!this.#writer.disk.isExact) return;
+    const entries = Object.entries(vector!);
+    for (const [name, until] of message.covered.map((index) => entries[index]!)) {
+      const { origin, after } = partsOf(name);
+      for (const write of this.#lacked) {
+        const { storeKey, version } = write;
+        if (version.stamp <= after || version.stamp > until || write.keyspace.name !== keyspace) continue;
+        if (directoryOrigin(version.origin) !== origin || !this.#isPlacedAsThen(write)) continue;
+        if (!this.#isLacked(write) || !isKept(write)) continue;
+        world.breakInvariant(id, "a copy that covers a session has its writes", describe(storeKey, version));
+      }
+    }
+  }
+
   #endTurn(): void {
     const { id, world, leaves } = this.#options;
     if (this.#beliefs !== undefined && this.#writer.disk.isExact) this.#askAboutLacked();
@@ -122,9 +164,8 @@ export class BeliefWatch {
   }
 
   #askAboutLacked(): void {
-    const { synced, excusedCount } = this.#options.disks;
-    if (excusedCount > this.#excusedCount) this.#lacked.clear();
-    this.#excusedCount = excusedCount;
+    const { synced } = this.#options.disks;
+    const { excusedCount } = this.#writer.disk;
     for (let at = Math.max(this.#seenCount, excusedCount); at < synced.length; at++) {
       if (this.#isLacked(synced[at]!)) this.#lacked.add(synced[at]!);
     }
@@ -139,8 +180,10 @@ export class BeliefWatch {
   }
 
   /** Whether a write belongs on this disk, and neither it nor a later write of its key is there. */
-  #isLacked({ storeKey, version: { stamp }, keyspace, coordinatorDisk }: KnownWrite): boolean {
+  #isLacked(write: KnownWrite): boolean {
+    const { storeKey, version: { stamp }, keyspace, coordinatorDisk } = write;
     const { id, disk } = this.#writer;
+    if (this.#options.disks.forgotten.has(write)) return false;
     if (coordinatorDisk.hasGoneBack || isMoving(keyspace.config)) return false;
     if (!keyspace.replicasOf(keyOfDataKey(storeKey)).includes(id)) return false;
     return !this.#options.disks.isGone(storeKey, stamp) && !disk.has(storeKey, stamp);
@@ -149,19 +192,27 @@ export class BeliefWatch {
   /** Checks that the process does not believe that it has a write. Returns whether to ask again later. */
   #ask(write: KnownWrite): boolean {
     const { id, config, world } = this.#options;
-    const { storeKey, version, keyspace, coordinatorDisk } = write;
-    // Under another configuration, the key may have been elsewhere in between.
-    const number = config.agreement?.number ?? 0;
-    if (number !== write.number) return number < write.number;
-    if (eventualKeyspaceOf(config, storeKey)?.placementHash !== keyspace.placementHash) return false;
+    const { storeKey, version, keyspace } = write;
+    if (!this.#isPlacedAsThen(write)) return (config.agreement?.number ?? 0) < write.number;
     const reason = this.#beliefs!.reasonToHave(keyspace.name, version);
     if (reason === undefined) return true;
     if (!this.#isLacked(write)) return false;
     // A floor says nothing of a write that its coordinator has lost.
-    const isKept = coordinatorDisk.lostAtStep === Infinity && coordinatorDisk.has(storeKey, version.stamp);
-    if (reason === "floor" && !isKept) return false;
+    if (reason === "floor" && !isKept(write)) return false;
     const detail = `its ${reason} covers ${describe(storeKey, version)}`;
     world.breakInvariant(id, "a replica has the writes that it believes it has", detail);
     return false;
   }
+
+  /** Under another configuration than that of its write, a key may have been elsewhere in between. */
+  #isPlacedAsThen({ storeKey, keyspace, number }: KnownWrite): boolean {
+    const { config } = this.#options;
+    return number === (config.agreement?.number ?? 0) &&
+      eventualKeyspaceOf(config, storeKey)?.placementHash === keyspace.placementHash;
+  }
+}
+
+/** Whether the coordinator of a write still has it, or a later one. */
+function isKept({ storeKey, version, coordinatorDisk }: KnownWrite): boolean {
+  return coordinatorDisk.lostAtStep === Infinity && coordinatorDisk.has(storeKey, version.stamp);
 }

@@ -8,6 +8,13 @@ import type { Origin, Version } from "../../versions/version.ts";
 
 const NO_FLOORS: FloorRecord = { lowestPosition: 0, keyspaces: {} };
 
+/** A version that a lost directory had, and the other disks that had it at the time of the loss. */
+interface Owed {
+  readonly storeKey: ByteString;
+  readonly version: Version;
+  readonly sources: readonly DiskCopy[];
+}
+
 /** The synced records of one data directory, until it is wiped or loses data. */
 export class DiskCopy {
   /** The records of clients' keys, by store key. */
@@ -17,6 +24,14 @@ export class DiskCopy {
   /** False if the last start could not scan the store, because a table was damaged. */
   isExact = true;
   wasOpened = false;
+  /** Whether a process has told a peer that this directory counts towards levels. */
+  hasCounted = false;
+  /** What this directory must fetch before it counts. */
+  readonly owed: Owed[] = [];
+  /** The number of writes that any disk had synced when this directory went back. Its beliefs about them may be wrong. */
+  excusedCount = 0;
+  /** The step at which the previous directory was replaced, or lost data. */
+  readonly sinceStep: number;
   /** The step at which the directory was replaced, or lost data. */
   lostAtStep = Infinity;
   ceiling: Stamp = 0;
@@ -28,7 +43,8 @@ export class DiskCopy {
   /** The stamps that the directory's processes have issued: the greatest, and the greatest before the last start. */
   #issued = { origin: "", startStep: 0, until: 0, untilStart: 0 };
 
-  constructor({ hasGoneBack }: { readonly hasGoneBack: boolean }) {
+  constructor({ hasGoneBack, sinceStep }: Pick<DiskCopy, "hasGoneBack" | "sinceStep">) {
+    this.sinceStep = sinceStep;
     this.hasGoneBack = hasGoneBack;
   }
 

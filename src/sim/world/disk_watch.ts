@@ -1,6 +1,6 @@
 /**
  * Knows what all disks of a run hold in eventual keyspaces, and checks each removal against them: a tombstone goes
- * only when no value that it deleted is left or can return (HAZARD H14), and a moved key only when another disk has
+ * only when no value that it deleted is left or can return (HAZARD H14), and a moved key only when a new replica has
  * its acknowledged writes. `belief_watch.ts` compares what a process says and believes with these disks.
  * @module
  */
@@ -57,8 +57,10 @@ export class DiskWatch {
   readonly writes = new Map<string, KnownWrite>();
   /** The writes that any disk has synced, in that order. */
   readonly synced: KnownWrite[] = [];
-  /** The number of `synced` writes when a directory last went back. Beliefs about these may be wrong. */
-  excusedCount = 0;
+  /** The writes whose coordinators have gone back, and so may report them as delivered. */
+  readonly forgotten = new Set<KnownWrite>();
+  /** By the number of each configuration with the step `joint`: the step at which a process first ran it. */
+  readonly jointSteps = new Map<number, number>();
   readonly #world: CheckedWorld;
   readonly #disks = new Map<ReplicaId, DiskCopy>();
   readonly #lostDisks: DiskCopy[] = [];
@@ -77,7 +79,7 @@ export class DiskWatch {
   }
 
   diskOf(id: ReplicaId): DiskCopy {
-    if (!this.#disks.has(id)) this.#disks.set(id, new DiskCopy({ hasGoneBack: false }));
+    if (!this.#disks.has(id)) this.#disks.set(id, new DiskCopy({ hasGoneBack: false, sinceStep: 0 }));
     return this.#disks.get(id)!;
   }
 
@@ -86,10 +88,33 @@ export class DiskWatch {
     const lost = this.diskOf(id);
     lost.lostAtStep = this.#world.stepCount;
     this.#lostDisks.push(lost);
-    this.#disks.set(id, new DiskCopy({ hasGoneBack: cause !== "wipe" }));
-    if (cause === "wipe") this.#returned.delete(id);
-    else this.excusedCount = this.synced.length;
+    const disk = new DiskCopy({ hasGoneBack: cause !== "wipe", sinceStep: lost.lostAtStep });
+    this.#disks.set(id, disk);
     if (cause === "old copy") this.#hasOldCopies = true;
+    if (cause === "wipe") {
+      this.#returned.delete(id);
+      this.#noteOwed(disk, lost);
+      return;
+    }
+    disk.excusedCount = this.synced.length;
+    for (const write of this.writes.values()) {
+      if (write.version.origin.startsWith(`${id}.`)) this.forgotten.add(write);
+    }
+  }
+
+  #noteOwed(disk: DiskCopy, lost: DiskCopy): void {
+    for (const owed of lost.owed) disk.owed.push(owed);
+    if (!lost.hasCounted) return;
+    for (const { storeKey, version } of this.synced) {
+      if (this.isGone(storeKey, version.stamp) || !lost.has(storeKey, version.stamp)) continue;
+      const sources = [...this.#disks.values()].filter((other) => other.has(storeKey, version.stamp));
+      disk.owed.push({ storeKey, version, sources });
+    }
+  }
+
+  /** Whether the peers of a replica can fetch a version from it. They take none from one that has missed deletes. */
+  isSource(id: ReplicaId, storeKey: ByteString, stamp: Stamp): boolean {
+    return this.#owesDeletes(id) && this.diskOf(id).has(storeKey, stamp);
   }
 
   onReturned(id: ReplicaId): void {
@@ -235,14 +260,18 @@ export class DiskWatch {
     if (this.#collectedKeyspaces.has(keyspace.name) && !this.#owesDeletes(id)) return;
     // Count the disks that were lost while this process ran, because it may have seen them take the key.
     const disks = [
-      ...this.#disks.values(),
+      ...keyspace.holdersOf(keyOfDataKey(key)).map((holder) => this.diskOf(holder)),
       ...this.#lostDisks.filter((disk) => disk.lostAtStep >= startStep),
     ];
     for (const version of versionsIn(change.old)) {
       if (!this.writes.get(nameOf(version))?.isAcknowledged || this.isGone(key, version.stamp)) continue;
       if (disks.some((disk) => !disk.isExact || disk.has(key, version.stamp))) continue;
-      const detail = `it has deleted the last copy of ${describe(key, version)}`;
-      this.#world.breakInvariant(id, "the acknowledged writes of a moved key are on another disk", detail);
+      const detail = `none has ${describe(key, version)}`;
+      this.#world.breakInvariant(
+        id,
+        "the acknowledged writes of a moved key are on its new replicas",
+        detail,
+      );
     }
   }
 }
@@ -251,6 +280,12 @@ export class DiskWatch {
 export function eventualKeyspaceOf(config: ClusterConfig, storeKey: ByteString): Keyspace | undefined {
   const keyspace = keyspacesOf(config).get(keyspaceOfDataKey(storeKey));
   return keyspace?.config.mode === "eventual" ? keyspace : undefined;
+}
+
+/** Whether a write to the store has versions of a key in an eventual keyspace. */
+export function isEventualRecord(config: ClusterConfig, { key, value }: StoreWrite): boolean {
+  if (key[0] !== "d" || value.length === 0 || isCollect(value) || isDrop(value)) return false;
+  return eventualKeyspaceOf(config, key) !== undefined;
 }
 
 export function describe(storeKey: ByteString, version: Version): string {

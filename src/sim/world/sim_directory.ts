@@ -212,6 +212,7 @@ export class SimDirectory {
       onUse,
       onSync: this.#options.onSync,
       onPiece: this.#options.onPiece,
+      onRetry: () => this.#world.breakInvariant(this.#id, "a failed sync is not repeated"),
       pieceBytes: this.#options.profile.pieceBytes,
       onRead: (bytes) => this.#options.reads.onRead(bytes),
       onWrite: (bytes) => this.#world.activity.onWritten(this.#id, bytes),

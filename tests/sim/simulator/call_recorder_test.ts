@@ -1,6 +1,6 @@
 /** Tests of `src/sim/programs/call_recorder.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
-import { ok } from "../../../src/base/failure.ts";
+import { fail, ok } from "../../../src/base/failure.ts";
 import type { Operation } from "../../../src/checker/history/history.ts";
 import { type ClusterConfig, parseClusterConfig } from "../../../src/config/cluster.ts";
 import type { Receipt } from "../../../src/protocol/reply.ts";
@@ -61,3 +61,33 @@ for (const moment of ["begins", "is sent"]) {
     assertEquals(recorded[0]!.siblings?.map(({ value }) => value), ["tea", "milk"]);
   });
 }
+
+Deno.test("A put that fails as definite is reported if one of its requests is unanswered", () => {
+  const config = configWith({});
+  const reports: string[] = [];
+  const recorder = new CallRecorder({
+    program: 1,
+    hasSession: false,
+    stored: new StoredWrites(new EventQueue(), () => undefined),
+    nowMs: () => 0,
+    config: () => config,
+    configs: [config],
+    record(): void {},
+    report: (replica) => reports.push(replica),
+  });
+  const refusal = fail({ code: "unavailable", message: "too few replicas" } as const);
+  const put = (value: string, silent: readonly string[]): void => {
+    const { request, end } = recorder.begin(
+      { ...stepOf("main", "ann"), op: "put", value, atMs: 0, client: 1 },
+      () => ({ limitMs: 1000, hasDefaultLimit: false, pausedMs: 0, standstills: [] }),
+      () => {},
+    );
+    for (const replica of silent) recorder.onSend({ request, replica });
+    recorder.onSend({ request, replica: "r1" })(refusal);
+    end(refusal);
+  };
+  put("tea", []);
+  assertEquals(reports, []);
+  put("milk", ["r2"]);
+  assertEquals(reports, ["r2"]);
+});
