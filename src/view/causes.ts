@@ -119,7 +119,7 @@ function follows({ kind, replicas, links = [] }: Problem, root: Root): boolean {
 /** The cause that best explains why a link is down; undefined if no cause does. */
 function cutterOf(roots: readonly Root[], link: Link): Root | undefined {
   const explains = ({ kind, fault, links, replicas }: Root): boolean => {
-    const isConnecting = (kind === "starting" || kind === "recovering" || kind === "healing") &&
+    const isConnecting = (kind === "starting" || kind === "healing" || isRecovery(kind)) &&
       links !== undefined;
     if (!traitsOf(kind).separates && !isConnecting) return false;
     if (fault !== undefined) return cuts(fault, link);
@@ -170,10 +170,15 @@ function withoutHealing(roots: Root[], all: readonly Link[], state: "down" | "sl
   return all.filter((link) => !links.includes(link));
 }
 
+/** Whether a replica with this problem is fetching its data, as it may be just after a start. */
+function isRecovery(kind: Problem["kind"]): boolean {
+  return kind === "recovering" || kind === "no_copy";
+}
+
 function addStarting(roots: Root[], links: readonly Link[]): void {
   const replicas = [...new Set(links.flatMap(({ starting }) => starting ?? []))];
   const text = `${listed(replicas)} ${replicas.length === 1 ? "has" : "have"} just started`;
-  let root = roots.find((each) => each.kind === "recovering" && each.replicas.join() === replicas.join());
+  let root = roots.find((each) => isRecovery(each.kind) && each.replicas.join() === replicas.join());
   if (root === undefined) {
     root = { kind: "starting", replicas, text, remedy: "wait a few seconds", effects: [] };
     roots.push(root);

@@ -17,6 +17,7 @@ export type ProblemKind =
   | "injected"
   | "leaderless"
   | "limited"
+  | "no_copy"
   | "recovering"
   | "slow_link"
   | "split"
@@ -86,6 +87,10 @@ const TRAITS: Readonly<Record<ProblemKind, Traits>> = {
     disrupts: true,
     follows: ["damaged_copy", "recovering", "copy_renewed"],
     effect: "a copy is excluded until it is rebuilt",
+  },
+  no_copy: {
+    disrupts: true,
+    follows: ["split", "damaged_copy", "copy_renewed", "recovering", "disk_full", "memory"],
   },
   clock_ahead: {
     disrupts: true,

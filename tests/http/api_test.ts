@@ -353,6 +353,20 @@ Deno.test("Health, readiness and peers show the state of the cluster", async () 
   assertEquals([json.id, json.ready, json.peers.length], ["r1", true, 2]);
 });
 
+Deno.test("A replica is not ready while a snapshot replaces its copy of a strong keyspace", async () => {
+  const http = new StagedApi({ main: { mode: "strong", keys: "text" } });
+  http.stage.tick(2000);
+  const status = http.stage.status();
+  const codeWith = async (changes: { applied?: number; voter?: boolean }): Promise<number> => {
+    const group = { ...status.groups![0]!, voter: true, last: 9, commit: 9, applied: 9, ...changes };
+    http.stage.status = () => ({ ...status, groups: [group] });
+    return (await http.ask("GET", "/readyz")).status;
+  };
+  assertEquals(await codeWith({}), 200);
+  assertEquals(await codeWith({ applied: 0 }), 503);
+  assertEquals(await codeWith({ applied: 0, voter: false }), 200, "a move must not make a replica unready");
+});
+
 Deno.test("Only /readyz/reachable waits until every live peer has dialled the replica", async () => {
   const http = new StagedApi({ memberCount: 3 });
   const paths = ["/readyz", "/readyz/majority", "/readyz/reachable"];

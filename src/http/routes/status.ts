@@ -1,6 +1,7 @@
 /** The routes for health, readiness, members and metrics. @module */
 import { placeText } from "../../config/cluster.ts";
 import type { Status } from "../../protocol/status.ts";
+import { hasUsableCopy } from "../../view/groups.ts";
 import { metricsPage } from "../pages/metrics.ts";
 import { responsesOf, responsesWith, textResponse } from "../pages/openapi_responses.ts";
 import { type HttpResponse, jsonResponse } from "../server/exchange.ts";
@@ -140,6 +141,9 @@ function readiness(backend: Backend, peerProblem?: (own: Status) => string | und
     return notReady(
       "the replica may lack data that other replicas have; its answers do not count towards any level yet",
     );
+  }
+  if (own.groups?.some((group) => group.voter && !hasUsableCopy({ group }))) {
+    return notReady("the replica has no copy of a strong keyspace until it has received a snapshot");
   }
   return jsonResponse(200, { ready: true, disk_full: own.disk_full || undefined });
 }
