@@ -2,6 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { majorityProblems } from "../../../src/cli/view/majorities.ts";
 import { ENTRIES_KEPT_MAX } from "../../../src/protocol/limits.ts";
+import { LAG_WAIT_MS } from "../../../src/replica/strong/needed_entries.ts";
 import type { Reply } from "../../../src/protocol/reply.ts";
 import type { Request } from "../../../src/protocol/request.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
@@ -28,6 +29,7 @@ function ask(cluster: StagedCluster, request: Request, id = "r1"): Reply {
 /** Lets r3 miss more entries than the others keep. */
 function leaveR3Behind(cluster: StagedCluster): void {
   cluster.crash("r3");
+  cluster.tick(LAG_WAIT_MS);
   for (let i = 1; i <= ENTRIES_KEPT_MAX + 2000; i++) {
     cluster.stage("r1").put(`k${i % 2000}`, "v", "LINEARIZABLE");
     if (i % 1000 === 0) cluster.tick(1100);

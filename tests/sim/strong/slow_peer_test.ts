@@ -1,6 +1,7 @@
 /** What the replicas do about a slow one, without help from the library. @module */
 import { assert, assertEquals } from "@std/assert";
 import type { Status } from "../../../src/protocol/status.ts";
+import { LAG_WAIT_MS } from "../../../src/replica/strong/needed_entries.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 
 const SEED = 2;
@@ -28,12 +29,12 @@ Deno.test("A follower that gains on the leader after a snapshot needs no second 
   const through = cluster.leader!;
   const far = THREE.find((id) => id !== through)!;
   moveAway(cluster, far);
-  cluster.fault({ kind: "kill", replicas: [far], forMs: 8000 });
-  for (let i = 0; i < 550; i++) {
+  cluster.fault({ kind: "kill", replicas: [far], forMs: LAG_WAIT_MS + 2000 });
+  for (let i = 0; i < 640; i++) {
     await Promise.all([cluster.put(`k${i % 80}`, value, { through }), cluster.advance(100)]);
   }
   const { applied } = (await statusOf(cluster, far)).groups![0]!;
-  assert(applied > 540, `${applied} entries applied`);
+  assert(applied > 630, `${applied} entries applied`);
   await cluster.stop();
 });
 

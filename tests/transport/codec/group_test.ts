@@ -142,6 +142,7 @@ const message: fc.Arbitrary<GroupMessage> = fc.record({
   copy: fc.record({ index: count, hash: count }),
   damaged: flag,
   room: fc.nat(),
+  needed_after: count,
 }, { requiredKeys: ["type", "keyspace", "group", "from", "to", "body"], noNullPrototype: true });
 
 /** A copy with the prototypes of parsed JSON. */

@@ -89,8 +89,8 @@ export class LogBudget {
 
 /** What a `KeptLog` needs of its member. */
 export interface LogOwner {
-  /** Whether a member that is receiving or has received a snapshot may need the entries after the snapshot. */
-  isCatchingUp(): boolean;
+  /** The entries after this index may exceed the usual size of the log, because a lagging member needs them. */
+  neededAfter(): number;
   /**
    * The index of the last entry that may be dropped at the level `need`. At "nobody", entries that any member lacks
    * are kept. At "absent member", entries that only absent members (such as dead ones) lack may go too. At "lagging
@@ -201,8 +201,9 @@ export class KeptLog {
    * still counts towards the limit.
    */
   #dropExcess(appliedIndex: number): void {
-    if (!this.#exceeds(1, appliedIndex)) return;
-    const times = this.#owner.isCatchingUp() ? this.#affordableTimes() : 1;
+    const neededAfter = this.#owner.neededAfter();
+    while (this.#exceeds(1, appliedIndex) && this.#spans[0]!.last <= neededAfter) this.#dropOldest();
+    const times = this.#affordableTimes();
     while (this.#exceeds(times, appliedIndex)) this.#dropOldest();
   }
 
