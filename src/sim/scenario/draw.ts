@@ -15,7 +15,7 @@ import { withFailFast, withOutage } from "./draw_outage.ts";
 import { withPieces } from "./draw_pieces.ts";
 import { withUpdates } from "./draw_updates.ts";
 import { withBusyProgram } from "./draw_programs.ts";
-import { drawCrowded, drawLasting } from "./draw_room.ts";
+import { drawAbsence, drawCrowded, drawLasting } from "./draw_room.ts";
 import { withScans } from "./draw_scans.ts";
 import { withRestarts, withSomeKillsClean } from "./draw_stops.ts";
 import { drawWithOptions } from "./draw_traits.ts";
@@ -62,6 +62,8 @@ const KINDS: readonly Kind[] = [
   { stream: "has stale sessions", perMille: 100, draw: drawSessions },
   // Faults strike in each step of a move.
   { stream: "has harried moves", perMille: 130, draw: drawHarriedMoves },
+  // A member of a strong keyspace catches up after many writes, from the log or from a snapshot.
+  { stream: "has absence", perMille: 60, draw: drawAbsence },
 ];
 
 /**

@@ -1,10 +1,11 @@
 /**
  * Generates scenarios that test the background work and the resource use of a cluster: a fault that outlasts
- * the requests, or dozens of strong keyspaces with little memory or disk space. The size settings are about a
- * hundredth of their defaults, which keeps the runs cheap.
+ * the requests, a member that misses many writes, or dozens of strong keyspaces with little memory or disk space.
+ * The size settings are about a hundredth of their defaults, which keeps the runs cheap.
  * @module
  */
 import { Random } from "../../base/random.ts";
+import { LAG_WAIT_MS } from "../../replica/strong/needed_entries.ts";
 import { DEFAULT_GOALS, type Fault, NO_FAULT, replicaName, type Scenario, type Step } from "./scenario.ts";
 
 /** The faults that outlast the requests. */
@@ -72,6 +73,43 @@ export function drawLasting(seed: number, given?: LastingFault): Scenario {
   });
   const phases = { ...scenario.phases, faultsMs: 14_000, quietMs: isFull ? QUIET_MS.full : QUIET_MS.away };
   return { ...scenario, phases, faults: [fault], steps };
+}
+
+/**
+ * A member of a strong keyspace misses more writes than a log usually keeps, and another fault follows its return.
+ * Mostly the member is away for so long that a snapshot must replace its copy. The faults of other scenarios are too
+ * short for that.
+ */
+export function drawAbsence(seed: number): Scenario {
+  const random = Random.of(seed, "absence");
+  const steps = Array.from({ length: 200 }, (_, index): Step => {
+    const step = {
+      atMs: FIRST_STEP_MS + 150 * index,
+      client: index % 8,
+      keyspace: "ledger",
+      key: `key ${random.below(30)}`,
+      level: "LINEARIZABLE",
+    } as const;
+    const op = random.pick(["put", "put", "put", "get", "delete"] as const);
+    return stepOf({ ...step, op, ...op === "put" && { value: `v${index}`, valueChars: LARGE_CHARS / 2 } });
+  });
+  const replicas = random.pick([3, 3, 5]);
+  const faultOf = (victim: string, atMs: number, forMs: number): Fault => {
+    const kind = random.pick(["kill", "pause", "partition"] as const);
+    return { ...NO_FAULT, kind, replicas: [victim], atMs, forMs };
+  };
+  const absent = replicaName(random.below(replicas));
+  const leftMs = FAULT_MS + random.between(2000, 5000);
+  const awayMs = LAG_WAIT_MS +
+    (random.chance(750) ? random.between(3000, 6000) : -random.between(3000, 10_000));
+  const nextMs = leftMs + awayMs + random.below(random.pick([100, 1000]));
+  const faults = [
+    faultOf(absent, leftMs, awayMs),
+    faultOf(random.pick([absent, "leader"]), nextMs, random.between(100, 3000)),
+  ];
+  const keyspace = { ledger: { keys: "text", mode: "strong", replication: replicas } };
+  const cluster = { replicas, spares: 0, withoutFile: false, keyspace, settings: SETTINGS };
+  return { ...plainScenario(seed, cluster), faults, steps };
 }
 
 function drawEventual(random: Random, replicas: number): Record<string, unknown> {
