@@ -83,6 +83,21 @@ Deno.test("A request with fields of the wrong types fails alone", async () => {
   assertEquals([status, codes], [200, [...Array(4).fill("malformed_request"), undefined]]);
 });
 
+Deno.test("An invalid level of a batch is examined once, and fails the requests that have no level", async () => {
+  const http = new StagedApi();
+  const requests = [...Array(20).fill({ op: "get", key: "a" }), { op: "get", key: "a", level: "ONE" }];
+  const { entries } = Object;
+  let examinedCount = 0;
+  Object.entries = (fields: object) => {
+    if ("huge" in fields) examinedCount++;
+    return entries(fields);
+  };
+  const { json } = await http.ask("POST", TARGET, { body: { level: { huge: 1 }, requests } })
+    .finally(() => Object.entries = entries);
+  assertMatch(json[19].error.message, /^"level" is \{"huge": 1\}; allowed: /);
+  assertEquals([json[20].error.code, examinedCount], ["not_found", 1]);
+});
+
 Deno.test("A malformed batch is rejected as a whole", async () => {
   const http = new StagedApi();
   const get = { op: "get", key: "a" };

@@ -42,6 +42,38 @@ Deno.test("Keys, items and batches store each number of a JSON value as it was w
   }
 });
 
+Deno.test("A JSON value is copied from the body, with its fields in order and without white space", async () => {
+  const http = new StagedApi();
+  const headers = { "Content-Type": "application/json" };
+  const value = String
+    .raw`{ "b" : [ 0.0, { } , [ ] ],"2": "\u00e9 \/ \"]}, \\", "value":{"value":"\ud800"}, "1":1 }`;
+  const stored = String.raw`{"b":[0.0,{},[]],"2":"é / \"]}, \\","value":{"value":"\ud800"},"1":1}`;
+  const put = String.raw`{"id":"value","op":"put","keyspace":"items","v\u0061lue" : ${value} ,"key":"n"}`;
+  const bodies = [
+    ["PUT", "/items/n", `\uFEFF {"level":"ONE", "value":${value}, "trace":false}`],
+    ["POST", "/v1/batch?as=json", ` [ {}, {"op":"get","key":"value","expect":{"value":1}}, ${put} ]`],
+    ["POST", "/v1/batch?as=json", `{"keyspace":[{"value":1}],"requests":[${put}]}`],
+  ] as const;
+  for (const [method, target, body] of bodies) {
+    await http.ask("DELETE", "/items/n");
+    await http.ask(method, target, { body, headers });
+    assertEquals((await http.ask("GET", "/v1/keyspaces/items/keys/n")).json.value, stored, body);
+  }
+});
+
+Deno.test("A body with many numbers is parsed once, and without a callback for each number", async () => {
+  const http = new StagedApi();
+  const body = `{"value":[${"0.0,".repeat(1000)}1]}`;
+  const { parse } = JSON;
+  const argumentCounts: number[] = [];
+  JSON.parse = (...given) => {
+    if (given[0].includes("0.0,")) argumentCounts.push(given.length);
+    return parse(...given);
+  };
+  const { status } = await http.answer("PUT", "/items/n", { body }).finally(() => JSON.parse = parse);
+  assertEquals([status, argumentCounts], [200, [1]]);
+});
+
 Deno.test("A value that is no string is refused with the advice as=json, where that advice works", async () => {
   const http = new StagedApi({ others: { ledger: { mode: "strong", keys: "text" } } });
   for (const value of [{ a: 1 }, [1], 7, true, null]) {
