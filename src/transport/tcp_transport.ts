@@ -331,7 +331,7 @@ export class TcpTransport {
     this.#stopSweeps();
     for (const link of this.#links.values()) link.stop();
     this.#dials.abort();
-    for (const connection of this.#connections) connection.close("stopped");
+    for (const connection of [...this.#connections, ...this.#room.dismissed]) connection.close("stopped");
     // Report the unanswered requests to the scheduler as ended. The HTTP server shares the scheduler, and these
     // requests would otherwise hold up its clients.
     for (const [, { expected }] of this.#requests) this.turns.end(expected, 0);
@@ -374,14 +374,13 @@ export class TcpTransport {
     const refusal = this.#options.checkConnection?.({ remote: socket.remoteAddr, local: socket.localAddr });
     if (refusal !== undefined) return this.#track(this.#keepOut(socket, refusal));
     const { socketsMax = 2 * this.#room.usualMax + CONNECTIONS_BEYOND_MAX } = this.#options;
-    if (this.#isStopping || this.#connections.size + this.#lingering.size >= socketsMax) {
-      return this.#turnAway(socket);
-    }
+    const socketCount = this.#connections.size + this.#room.dismissed.size + this.#lingering.size;
+    if (this.#isStopping || socketCount >= socketsMax) return this.#turnAway(socket);
     const isFull = this.#connections.size - this.#beyond.size >= this.#room.max && !this.#room.makeRoom();
     // If too many connections were already accepted beyond the connection limit, close the oldest of them. A peer
     // identifies itself immediately and then leaves `#beyond`, so the oldest is probably an idle client.
     const [oldest] = isFull && this.#beyond.size >= this.#beyondMax ? this.#beyond : [];
-    oldest?.close("closed to accept a connection that may be from a peer");
+    if (oldest !== undefined) this.#room.dismiss(oldest, this.#room.fullFailure);
     const offer = this.#options.certificates?.offer;
     const accepted = offer && new AcceptedSocket(socket, offer.context, () => connection.onSecure());
     const connection: InboundConnection = new InboundConnection(
@@ -443,6 +442,7 @@ export class TcpTransport {
       this.#noteSecret(connection);
       this.#connections.delete(connection);
       this.#beyond.delete(connection);
+      this.#room.dismissed.delete(connection);
       if (connection.isLingering) this.#lingering.add(connection);
       this.#unflushed.delete(connection);
       if (this.#inboundPeers.get(connection.peerId) === connection) {
@@ -573,6 +573,7 @@ export class TcpTransport {
       connection.sweep(nowMs);
       this.#noteSecret(connection);
     }
+    for (const connection of this.#room.dismissed) connection.sweep(nowMs);
     for (const each of this.#lingering) if (!each.isLingering) this.#lingering.delete(each);
     for (const link of this.#links.values()) link.sweep(nowMs);
   }

@@ -301,6 +301,16 @@ Deno.test("Memory for clients is limited: the connection that uses the most is c
   for (const client of flood) client[Symbol.dispose]();
 });
 
+Deno.test("In a burst past the connection limit, a request that loses its place gets 503", async () => {
+  using clock = new SweepClock();
+  await using echo = await EchoServer.start({ connectionsMax: 1, repeat: clock.repeat });
+  using first = await echo.open();
+  using _second = await echo.open();
+  await echo.until(() => echo.server.counters.displaced === 1, "the first has made room");
+  await first.send(GET);
+  assertEquals([(await first.answer()).status, echo.asked], [503, []]);
+});
+
 Deno.test("An idle connection outlasts the period of a job, or is closed well before its next request", async () => {
   using clock = new SweepClock();
   await using echo = await EchoServer.start({ repeat: clock.repeat });

@@ -307,6 +307,30 @@ Deno.test("At a stop, requests that have not started are refused, and may go to 
   await stopping;
 });
 
+Deno.test("In a burst past the connection limit, each client that loses its place gets overloaded", async () => {
+  // Busy clients keep their places, so that newcomers are beyond the limit. Silent ones make room for newcomers.
+  for (const isBusy of [true, false]) {
+    await using replica = new FakeReplica(configOf({ ports: { r1: 0 } }), "r1", { connectionsMax: 2 });
+    using clients = new DisposableStack();
+    const open = async (): Promise<RawClient> => clients.use(await RawClient.open(replica.transport.port));
+    for (const client of isBusy ? [await open(), await open()] : []) {
+      await client.line();
+      await client.send('{"id":1,"op":"get","key":7}\n');
+      await client.line();
+    }
+    const burst = await Promise.all(Array.from({ length: 30 }, open));
+    const errors: unknown[] = [];
+    for (const client of burst) {
+      (async () => {
+        const first = await client.line();
+        errors.push((first?.hello ? await client.line() : first)?.error);
+      })().catch(() => errors.push("reset"));
+    }
+    await eventually(() => errors.length >= 28, { what: "all but two are refused", withinMs: 10_000 });
+    assertEquals(errors.filter((error) => error !== "overloaded"), []);
+  }
+});
+
 Deno.test("A flood of idle clients does not keep peers out", async () => {
   const config = configOf({ ports: freePorts("r1", "r2") });
   // The default limit is out of reach under Wine, where each connection takes longer than the last.

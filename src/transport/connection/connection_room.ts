@@ -29,9 +29,11 @@ const SPARE_DESCRIPTORS = 16;
 
 /** Closes connections when their number or their memory use is too high. */
 export class ConnectionRoom {
+  /** Connections that have given up their place, and close once they have told their client. */
+  readonly dismissed = new Set<InboundConnection>();
   readonly #options: () => TransportOptions;
   readonly #connections: Set<InboundConnection>;
-  readonly #beyond: ReadonlySet<InboundConnection>;
+  readonly #beyond: Set<InboundConnection>;
   readonly #counters: TransportCounters;
   readonly #warningLog: WarningLog;
   /** The current limit on connections. */
@@ -47,7 +49,7 @@ export class ConnectionRoom {
     readonly options: () => TransportOptions;
     readonly connections: Set<InboundConnection>;
     /** Connections that were accepted although the connection limit was reached, in case they come from peers. */
-    readonly beyond: ReadonlySet<InboundConnection>;
+    readonly beyond: Set<InboundConnection>;
     readonly counters: TransportCounters;
     readonly warningLog: WarningLog;
   }) {
@@ -107,7 +109,7 @@ export class ConnectionRoom {
     while (this.#connections.size > this.max && this.makeRoom());
     const clients = [...this.#connections].filter(({ peerId }) => peerId === "");
     const excess = Math.max(0, this.#connections.size - this.max);
-    for (const latest of clients.reverse().slice(0, excess)) latest.evict(this.fullFailure);
+    for (const latest of clients.reverse().slice(0, excess)) this.dismiss(latest, this.fullFailure);
   }
 
   /** Clears the warnings about too many connections, and restores the limit, when there is room again. */
@@ -158,15 +160,22 @@ export class ConnectionRoom {
     for (const connection of this.#connections) {
       if (!connection.isSilent || this.#beyond.has(connection)) continue;
       this.#counters.displaced++;
-      connection.evict({
+      this.dismiss(connection, {
         code: "overloaded",
         message:
           "this connection sent no request and was closed to make room; connect again to send requests",
       });
-      this.#connections.delete(connection);
       return true;
     }
     return false;
+  }
+
+  /** Frees the place of a connection at once, and ends the connection with `failure`. */
+  dismiss(connection: InboundConnection, failure: Failure): void {
+    this.#connections.delete(connection);
+    this.#beyond.delete(connection);
+    this.dismissed.add(connection);
+    connection.dismiss(failure);
   }
 }
 
