@@ -1,8 +1,11 @@
 /** Tests of `/v1/batch` over a real replica, without sockets. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { encodeText } from "../../src/base/bytes.ts";
+import { fail } from "../../src/base/failure.ts";
 import { batchRoutes } from "../../src/http/routes/batch.ts";
 import { BatchRunner } from "../../src/http/routes/batch_runner.ts";
+import { JoinedPuts } from "../../src/http/routes/joined_puts.ts";
+import type { Failure } from "../../src/protocol/failure.ts";
 import type { Request } from "../../src/protocol/request.ts";
 import { parseSession } from "../../src/protocol/tokens.ts";
 import { StagedApi } from "./staged_api.ts";
@@ -119,6 +122,63 @@ Deno.test("A malformed batch is rejected as a whole", async () => {
     assertMatch(json.error.message, message);
   }
   assertEquals(http.requests, []);
+});
+
+const KEYSPACES = { items: { keys: "text" }, ledger: { keys: "text", mode: "strong" } } as const;
+
+Deno.test("Small puts share a request, and each gets the answer that it would get alone", async () => {
+  for (const [keyspace, op] of [["items", "put_many"], ["ledger", "txn"]] as const) {
+    const put = (key: string, value: string, more = {}): object => ({ op: "put", key, value, ...more });
+    const requests = [
+      put("a", "1"),
+      put("b", "2", { ttl: "1h" }),
+      put("a", "3"),
+      { op: "delete", key: "b" },
+      put("c", "4", { expect: { value: "none" } }),
+      put("d", "5", { level: "NONE" }),
+      put("b", "6"),
+      { op: "get", key: "a" },
+      { op: "get", key: "b" },
+    ];
+    const target = `/v1/batch?keyspace=${keyspace}`;
+    const joined = new StagedApi({ others: KEYSPACES });
+    const alone = new StagedApi({ others: KEYSPACES });
+    const expected: string[] = [];
+    for (const each of requests) {
+      expected.push((await alone.answer("POST", target, { body: [each] })).body.slice(1, -1));
+    }
+    const { body } = await joined.answer("POST", target, { body: requests });
+    const withoutTimes = (text: string): string => text.replaceAll(/("stamp"|_ms"):\d+/g, "$1");
+    assertEquals(withoutTimes(body), withoutTimes(`[${expected.join(",")}]`));
+    assertEquals(joined.requests[0]!.op, op);
+  }
+});
+
+Deno.test("Puts that are too large for one transaction succeed alone, and a value above the limit fails alone", async () => {
+  const http = new StagedApi({ others: KEYSPACES, settings: { value_bytes_max: 100 } });
+  const body = [90, 101, 90].map((length, index) => ({
+    op: "put",
+    key: `k${index}`,
+    value: "x".repeat(length),
+  }));
+  const { json } = await http.ask("POST", "/v1/batch?keyspace=ledger", { body });
+  assertEquals([json[0].created, json[1].error.code, json[2].created], [true, "too_large", true]);
+});
+
+Deno.test("Joined puts whose outcome is unknown are not sent again", async () => {
+  let askedCount = 0;
+  const timeout = fail<Failure>({ code: "timeout", message: "no answer" });
+  const { ask } = new JoinedPuts({
+    config: new StagedApi({ others: KEYSPACES }).stage.config,
+    ask: () => {
+      askedCount++;
+      return Promise.resolve(timeout);
+    },
+  });
+  const answers = await Promise.all(
+    ["a", "b"].map((key) => ask({ op: "put", keyspace: "ledger", key, value: "" })),
+  );
+  assertEquals([answers, askedCount], [[timeout, timeout], 1]);
 });
 
 Deno.test("A batch of 1024 puts is stored, and its values can be read up to 4 MiB", async () => {
