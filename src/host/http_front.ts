@@ -27,6 +27,7 @@ interface HttpFrontOptions extends Pick<HostOptions, "config" | "id" | "log" | "
   readonly certificates: Certificates;
   backend(): Backend;
   isStopping(): boolean;
+  memoryLimitBytes(): number | undefined;
 }
 
 /** Options of `HttpFront.start`. */
@@ -62,6 +63,7 @@ export class HttpFront {
       refusal,
       halt,
       connectionsMax,
+      memoryLimitBytes: this.#options.memoryLimitBytes,
       ...scheduling,
       get valueBytesMax() {
         return config.settings.valueBytesMax;

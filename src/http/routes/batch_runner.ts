@@ -3,7 +3,8 @@
  * round, requests for the same key run in order, and all other requests run concurrently.
  * @module
  */
-import { HTTP_BATCH_CHARS_MAX, HTTP_BATCHED_MAX, HTTP_BATCHES_CHARS_MAX } from "../../protocol/limits.ts";
+import { HTTP_BATCH_CHARS_MAX, HTTP_BATCHED_MAX } from "../../protocol/limits.ts";
+import type { Reservation } from "../server/exchange.ts";
 
 /** Maximum number of requests in a round: a few milliseconds of work. */
 const ROUND_COUNT_MAX = 128;
@@ -12,76 +13,91 @@ const ROUND_CHARS_MAX = 512 * 1024;
 /** Assumed length of an answer in the first round. */
 const FIRST_CHARS = 32 * 1024;
 
-/** Limits the total length of the answers to gets, for one batch and for all running batches. */
+/** Limits the total length of the answers to the gets of one batch, and reserves the memory for them. */
 export class BatchRoom {
-  readonly #held: { chars: number };
+  readonly #reservation: Reservation | undefined;
   #chars = 0;
   #isFull = false;
+  #droppedChars = 0;
 
-  /** `held`: the total length of the answers to gets, for all running batches. */
-  constructor(held: { chars: number }) {
-    this.#held = held;
+  constructor(reservation: Reservation | undefined) {
+    this.#reservation = reservation;
   }
 
-  /** Whether an answer has exceeded a limit. If so, the batch starts no more gets. */
+  /** Whether an answer has exceeded the limit, or the client has gone. If so, the batch starts no more gets. */
   get isFull(): boolean {
     return this.#isFull;
   }
 
-  /**
-   * Reserves space for the answer to a get; false if the answer would exceed a limit. The first answer always
-   * fits.
-   */
-  take(chars: number): boolean {
-    const isTooMuch = this.#chars + chars > HTTP_BATCH_CHARS_MAX ||
-      this.#held.chars + chars > HTTP_BATCHES_CHARS_MAX;
-    if (isTooMuch && this.#chars > 0) {
-      this.#isFull = true;
-      return false;
-    }
-    this.#chars += chars;
-    this.#held.chars += chars;
-    return true;
+  /** The length of the longest answer that was dropped for lack of memory since the last `wait`. */
+  get droppedChars(): number {
+    return this.#droppedChars;
   }
 
-  /** Releases the reserved space when the batch has ended. */
-  end(): void {
-    this.#held.chars -= this.#chars;
+  /**
+   * Makes room for the answer to a get. `full`: the answer would exceed the limit, which the first answer may.
+   * `later`: there is no memory, and the get must run again after `wait`.
+   */
+  take(chars: number): "taken" | "full" | "later" {
+    const total = this.#chars + chars;
+    if (total > HTTP_BATCH_CHARS_MAX && this.#chars > 0) {
+      this.#isFull = true;
+      return "full";
+    }
+    if (this.#reservation?.tryRaise(total) === false && !this.#isFull) {
+      this.#droppedChars = Math.max(this.#droppedChars, chars);
+      return "later";
+    }
+    this.#chars = total;
+    return "taken";
+  }
+
+  /** Waits for all the memory that the batch may need, so that batches finish one by one and do not grow together. */
+  async wait(): Promise<void> {
+    const isRaised = await this.#reservation!.raise(Math.max(HTTP_BATCH_CHARS_MAX, this.#droppedChars));
+    this.#droppedChars = 0;
+    if (!isRaised) this.#isFull = true;
   }
 }
 
 /** Runs all batches of one replica. */
 export class BatchRunner {
-  readonly #held = { chars: 0 };
   #inFlightCount = 0;
   /** Resolves when the next round may begin. */
   #nextTurn: Promise<void> = Promise.resolve();
 
-  /** Runs the requests of one batch. `keyOf`: the name of a request's key. Returns the answers in order. */
+  /**
+   * Runs the requests of one batch, and returns the answers in order. `keyOf`: the name of a request's key. `answer`
+   * returns undefined for a get that must run again because `BatchRoom.take` said `later`.
+   */
   async run<Request>(
     requests: readonly Request[],
-    { keyOf, answer }: {
+    { keyOf, answer, reservation }: {
       keyOf(request: Request): string;
-      answer(request: Request, room: BatchRoom): Promise<string>;
+      answer(request: Request, room: BatchRoom): Promise<string | undefined>;
+      readonly reservation?: Reservation | undefined;
     },
   ): Promise<string[]> {
-    const room = new BatchRoom(this.#held);
-    const answers: string[] = [];
+    const room = new BatchRoom(reservation);
+    const answers: string[] = new Array(requests.length);
+    const unanswered = [...requests.keys()];
     let longest = FIRST_CHARS;
-    try {
-      while (answers.length < requests.length) {
-        await this.#turn();
-        const fitting = Math.floor(ROUND_CHARS_MAX / longest);
-        const count = Math.max(1, Math.min(ROUND_COUNT_MAX, fitting, HTTP_BATCHED_MAX - this.#inFlightCount));
-        const round = requests.slice(answers.length, answers.length + count);
-        const texts = await this.#runRound(round, keyOf, (request) => answer(request, room));
-        longest = Math.max(...texts.map(({ length }) => length));
-        answers.push(...texts);
-      }
-      return answers;
-    } finally {
-      room.end();
+    while (unanswered.length > 0) {
+      await this.#turn();
+      const fitting = Math.floor(ROUND_CHARS_MAX / longest);
+      const count = Math.max(1, Math.min(ROUND_COUNT_MAX, fitting, HTTP_BATCHED_MAX - this.#inFlightCount));
+      const round = unanswered.splice(0, count);
+      await this.#runRound(Map.groupBy(round, (index) => keyOf(requests[index]!)), async (index) => {
+        const text = await answer(requests[index]!, room);
+        if (text !== undefined) answers[index] = text;
+        return text !== undefined;
+      });
+      longest = Math.max(room.droppedChars, ...round.map((index) => answers[index]?.length ?? 0));
+      const postponed = round.filter((index) => answers[index] === undefined);
+      unanswered.unshift(...postponed);
+      if (postponed.length > 0) await room.wait();
     }
+    return answers;
   }
 
   /**
@@ -94,21 +110,18 @@ export class BatchRunner {
     await turn;
   }
 
-  async #runRound<Request>(
-    round: readonly Request[],
-    keyOf: (request: Request) => string,
-    answer: (request: Request) => Promise<string>,
-  ): Promise<string[]> {
-    const texts: string[] = [];
-    const byKey = Map.groupBy(round.keys(), (index) => keyOf(round[index]!));
+  /** Runs the requests of each key in order, until `run` returns false for one. */
+  async #runRound(
+    byKey: ReadonlyMap<string, readonly number[]>,
+    run: (index: number) => Promise<boolean>,
+  ): Promise<void> {
     this.#inFlightCount += byKey.size;
     try {
       await Promise.all([...byKey.values()].map(async (indexes) => {
-        for (const index of indexes) texts[index] = await answer(round[index]!);
+        for (const index of indexes) if (!await run(index)) return;
       }));
     } finally {
       this.#inFlightCount -= byKey.size;
     }
-    return texts;
   }
 }

@@ -19,6 +19,16 @@ export interface HttpRequest {
   readonly from?: Sender;
   /** Aborted when the client has closed its side of the connection, or with `STOPPING` when the server stops. */
   readonly gone?: AbortSignal;
+  /** For a route that builds a large response in steps. Absent if the request has not come over a socket. */
+  readonly reservation?: Reservation;
+}
+
+/** The memory that is reserved for one response; see `response_memory.ts`. */
+export interface Reservation {
+  /** Raises the reservation to `bytes`, if that is possible without waiting. */
+  tryRaise(bytes: number): boolean;
+  /** Waits until the reservation is raised to `bytes`. Resolves to false if the connection has closed. */
+  raise(bytes: number): Promise<boolean>;
 }
 
 /** The other side of a connection. */
@@ -42,6 +52,8 @@ export interface HttpResponse {
   readonly headers?: Readonly<Record<string, string>>;
   /** A streamed body. The connection closes after the last part. */
   readonly stream?: HttpStream;
+  /** Set if the request has written nothing, although its method allows that. It may then be run again. */
+  readonly isReadOnly?: boolean;
 }
 
 /** A response body that is streamed in parts. */

@@ -1,0 +1,85 @@
+/**
+ * Limits the memory of the large responses that are being built or sent.
+ *
+ * The size of a response is known only after the read. So a read first runs like any other, and small ones never wait.
+ * If its result is large and does not fit, the result is dropped, and the read waits for memory and then runs again.
+ * @module
+ */
+
+/** A response of up to this size needs no reservation. It is passed to the socket in one write. */
+const SMALL_RESPONSE_BYTES = 64 * 1024;
+
+interface Waiter {
+  readonly bytes: number;
+  resolve(isReserved: boolean): void;
+}
+
+/** The reservations of all connections of a server. Each connection, an `owner`, has at most one. */
+export class ResponseMemory {
+  readonly #bytesMax: () => number;
+  readonly #reserved = new Map<object, number>();
+  /** Invariant: the sum of `#reserved`. */
+  #totalBytes = 0;
+  /** In the order of arrival. */
+  readonly #waiting = new Map<object, Waiter>();
+
+  constructor(bytesMax: () => number) {
+    this.#bytesMax = bytesMax;
+  }
+
+  /** Raises a reservation to `bytes`. Returns false if that does not fit, or if others are waiting. */
+  tryReserve(owner: object, bytes: number): boolean {
+    if (bytes <= (this.#reserved.get(owner) ?? SMALL_RESPONSE_BYTES)) return true;
+    if (this.#waiting.size > 0 || !this.#fits(owner, bytes)) return false;
+    this.#record(owner, bytes);
+    return true;
+  }
+
+  /** Waits until a reservation can be raised to `bytes`. Resolves to false if it is released before that. */
+  reserve(owner: object, bytes: number): Promise<boolean> {
+    return new Promise((resolve) => {
+      this.#waiting.set(owner, { bytes, resolve });
+      this.#admit();
+    });
+  }
+
+  /** Sets a reservation to the size of a response that is being sent, even if that exceeds the limit. */
+  set(owner: object, bytes: number): void {
+    if (bytes <= SMALL_RESPONSE_BYTES && !this.#reserved.has(owner)) return;
+    this.#record(owner, bytes);
+    this.#admit();
+  }
+
+  /** Ends a reservation, and the wait for one. */
+  release(owner: object): void {
+    this.#waiting.get(owner)?.resolve(false);
+    this.#waiting.delete(owner);
+    this.#record(owner, 0);
+    this.#admit();
+  }
+
+  #record(owner: object, bytes: number): void {
+    this.#totalBytes -= this.#reserved.get(owner) ?? 0;
+    this.#reserved.delete(owner);
+    if (bytes <= SMALL_RESPONSE_BYTES) return;
+    this.#totalBytes += bytes;
+    this.#reserved.set(owner, bytes);
+  }
+
+  #admit(): void {
+    for (const [owner, { bytes, resolve }] of this.#waiting) {
+      if (!this.#fits(owner, bytes)) return;
+      this.#waiting.delete(owner);
+      this.#record(owner, bytes);
+      resolve(true);
+    }
+  }
+
+  #fits(owner: object, bytes: number): boolean {
+    const othersBytes = this.#totalBytes - (this.#reserved.get(owner) ?? 0);
+    if (othersBytes + bytes <= this.#bytesMax()) return true;
+    // Exceed the limit if nobody else is going to release memory. Otherwise a response above the limit would wait
+    // forever, and so would batches that have each reserved a part of what they need.
+    return this.#reserved.keys().every((other) => other === owner || this.#waiting.has(other));
+  }
+}
