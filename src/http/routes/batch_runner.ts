@@ -72,16 +72,18 @@ export class BatchRunner {
    */
   async run<Request>(
     requests: readonly Request[],
-    { keyOf, answer, reservation }: {
+    { keyOf, answer, reservation, hasOnlyWrites }: {
       keyOf(request: Request): string;
       answer(request: Request, room: BatchRoom): Promise<string | undefined>;
+      /** Whether the answers are known to be short, so that the first round can have the full size. */
+      readonly hasOnlyWrites?: boolean;
       readonly reservation?: Reservation | undefined;
     },
   ): Promise<string[]> {
     const room = new BatchRoom(reservation);
     const answers: string[] = new Array(requests.length);
     const unanswered = [...requests.keys()];
-    let longest = FIRST_CHARS;
+    let longest = hasOnlyWrites ? 1 : FIRST_CHARS;
     while (unanswered.length > 0) {
       await this.#turn();
       const fitting = Math.floor(ROUND_CHARS_MAX / longest);
