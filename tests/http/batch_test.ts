@@ -126,6 +126,13 @@ Deno.test("A malformed batch is rejected as a whole", async () => {
 
 const KEYSPACES = { items: { keys: "text" }, ledger: { keys: "text", mode: "strong" } } as const;
 
+/** An API whose strong keyspace has elected its leader. */
+function electedApi(settings = {}): StagedApi {
+  const http = new StagedApi({ others: KEYSPACES, settings });
+  http.stage.tick(1000);
+  return http;
+}
+
 Deno.test("Small puts share a request, and each gets the answer that it would get alone", async () => {
   for (const [keyspace, op] of [["items", "put_many"], ["ledger", "txn"]] as const) {
     const put = (key: string, value: string, more = {}): object => ({ op: "put", key, value, ...more });
@@ -141,8 +148,8 @@ Deno.test("Small puts share a request, and each gets the answer that it would ge
       { op: "get", key: "b" },
     ];
     const target = `/v1/batch?keyspace=${keyspace}`;
-    const joined = new StagedApi({ others: KEYSPACES });
-    const alone = new StagedApi({ others: KEYSPACES });
+    const joined = electedApi();
+    const alone = electedApi();
     const expected: string[] = [];
     for (const each of requests) {
       expected.push((await alone.answer("POST", target, { body: [each] })).body.slice(1, -1));
@@ -155,7 +162,7 @@ Deno.test("Small puts share a request, and each gets the answer that it would ge
 });
 
 Deno.test("Puts that are too large for one transaction succeed alone, and a value above the limit fails alone", async () => {
-  const http = new StagedApi({ others: KEYSPACES, settings: { value_bytes_max: 100 } });
+  const http = electedApi({ value_bytes_max: 100 });
   const body = [90, 101, 90].map((length, index) => ({
     op: "put",
     key: `k${index}`,
@@ -193,6 +200,39 @@ Deno.test("A batch of 1024 puts is stored, and its values can be read up to 4 Mi
   assert(readCount > 600 && readCount < 700, `${readCount} values fit`);
   assertEquals([json[readCount].error.code, json[readCount].error.definite], ["overloaded", true]);
   assertEquals(json[1023].acked, ["r1"], "writes are never refused for this reason");
+});
+
+Deno.test("A batch without memory for its gets waits, keeps the order of each key, and writes once", async () => {
+  await using _lastTurn = { [Symbol.asyncDispose]: later };
+  for (const isConnected of [true, false]) {
+    const http = new StagedApi();
+    await http.ask("PUT", "/v1/keyspaces/items/keys/a", { body: { value: "old" } });
+    const requests = [{ op: "get", key: "a" }, { op: "put", key: "a", value: "new" }, {
+      op: "delete",
+      key: "b",
+    }];
+    let hasMemory = false;
+    let askedBeforeWait: string[] = [];
+    const { body } = await http.api.answer({
+      method: "POST",
+      path: "/v1/batch",
+      query: "keyspace=items",
+      headers: new Map([["host", "localhost"]]),
+      body: encodeText(JSON.stringify(requests)),
+      reservation: {
+        tryRaise: () => hasMemory,
+        raise: () => {
+          askedBeforeWait = http.requests.splice(0).map(({ op }) => op);
+          hasMemory = isConnected;
+          return Promise.resolve(isConnected);
+        },
+      },
+    });
+    assertEquals(askedBeforeWait, ["put", "get", "delete"]);
+    assertEquals(http.requests.map(({ op }) => op), isConnected ? ["get", "put"] : ["put"]);
+    const [got] = JSON.parse(body);
+    assertEquals(got.value ?? got.error.code, isConnected ? "old" : "overloaded");
+  }
 });
 
 /** Resolves in a later turn of the event loop. */

@@ -311,6 +311,33 @@ Deno.test("In a burst past the connection limit, a request that loses its place 
   assertEquals([(await first.answer()).status, echo.asked], [503, []]);
 });
 
+Deno.test("Of a burst of gets on connections that have had small responses, only 64 start in one turn", async () => {
+  let wakes: (() => void)[] | undefined;
+  const turns = new AnswerTurns((wake) => wakes === undefined ? queueMicrotask(wake) : void wakes.push(wake));
+  await using echo = await EchoServer.start({ turns });
+  using stack = new DisposableStack();
+  const clients: RawHttp[] = [];
+  while (clients.length < 80) {
+    const client = stack.use(await echo.open());
+    await client.send(GET);
+    await client.answer();
+    clients.push(client);
+  }
+  wakes = [];
+  let enteredCount = 0;
+  const enter = turns.enter.bind(turns);
+  turns.enter = (...given) => {
+    enteredCount++;
+    return enter(...given);
+  };
+  echo.asked.length = 0;
+  for (const client of clients) await client.send(GET);
+  await echo.until(() => enteredCount === 80, "all gets have arrived");
+  assert(echo.asked.length <= 65, `${echo.asked.length} gets have started`);
+  for (const wake of wakes.splice(0)) wake();
+  assertEquals(echo.asked.length, 80);
+});
+
 Deno.test("An idle connection outlasts the period of a job, or is closed well before its next request", async () => {
   using clock = new SweepClock();
   await using echo = await EchoServer.start({ repeat: clock.repeat });

@@ -96,8 +96,8 @@ export class AnswerTurns {
   }
 
   /**
-   * Counts `requestCount` more requests towards this turn's limit, for the further keys of a batch that has just
-   * started. Does nothing while only one client sends requests.
+   * Counts `requestCount` more requests towards this turn's limit, for a costly request that has just started, such
+   * as a batch. Does nothing while only one client sends requests.
    */
   charge(requestCount: number): void {
     if (this.#isShared) this.#spend(requestCount * REQUEST_BYTES);

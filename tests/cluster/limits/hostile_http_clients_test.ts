@@ -56,6 +56,37 @@ Deno.test("Input that arrives faster than it is answered stays in the operating 
   assert(heldBytesMax < 512 * 1024, `${heldBytesMax} bytes of requests were kept`);
 });
 
+Deno.test("Large gets wait while unread responses fill their memory, and small ones and writes do not", async () => {
+  // More than the buffers of the operating system.
+  const body = "x".repeat(16 * 1024 * 1024);
+  const asked: string[] = [];
+  await using echo = await EchoServer.start({
+    heldBytesMax: 2.5 * body.length,
+    timeouts: { stallMs: 600_000 },
+    answer: ({ method, path }) => {
+      asked.push(method);
+      return Promise.resolve({ status: 200, type: "text/plain", body: path === "/a" ? body : "small" });
+    },
+  });
+  using stack = new DisposableStack();
+  const clients: RawHttp[] = [];
+  for (let count = 1; count <= 4; count++) {
+    clients.push(stack.use(await echo.open()));
+    await clients.at(-1)!.send(GET);
+    await echo.until(() => asked.length === count, "the get has run");
+  }
+  assertEquals(echo.server.counters.evicted, 0);
+  assert(echo.server.heldBytes < 1.1 * body.length, `${echo.server.heldBytes} bytes are held`);
+  using other = await echo.open();
+  await other.send("GET /small HTTP/1.1\r\nHost: a\r\n\r\nPUT /a HTTP/1.1\r\nHost: a\r\n\r\n");
+  assertEquals((await other.answer()).body, "small");
+  assertEquals((await other.answer()).body.length, body.length);
+  // A client frees its memory by leaving, or by reading.
+  clients.shift()![Symbol.dispose]();
+  for (const client of clients) assertEquals((await client.answer()).body.length, body.length);
+  assertEquals(asked.filter((method) => method === "PUT").length, 1);
+});
+
 Deno.test("The last response arrives complete, even if the client is slow or has closed its side", async () => {
   const bytes = 16 * 1024 * 1024;
   await using echo = await largeAnswers(bytes, { lingerMs: 1 });
