@@ -224,7 +224,7 @@ Deno.test("A batch without memory for its gets waits, keeps the order of each ke
         raise: () => {
           askedBeforeWait = http.requests.splice(0).map(({ op }) => op);
           hasMemory = isConnected;
-          return Promise.resolve(isConnected);
+          return Promise.resolve(isConnected ? "reserved" : "released");
         },
       },
     });

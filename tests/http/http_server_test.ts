@@ -312,8 +312,9 @@ Deno.test("In a burst past the connection limit, a request that loses its place 
 });
 
 Deno.test("Of a burst of gets on connections that have had small responses, only 64 start in one turn", async () => {
-  let wakes: (() => void)[] | undefined;
-  const turns = new AnswerTurns((wake) => wakes === undefined ? queueMicrotask(wake) : void wakes.push(wake));
+  const wakes: (() => void)[] = [];
+  let isManual = false;
+  const turns = new AnswerTurns((wake) => isManual ? void wakes.push(wake) : queueMicrotask(wake));
   await using echo = await EchoServer.start({ turns });
   using stack = new DisposableStack();
   const clients: RawHttp[] = [];
@@ -323,7 +324,7 @@ Deno.test("Of a burst of gets on connections that have had small responses, only
     await client.answer();
     clients.push(client);
   }
-  wakes = [];
+  isManual = true;
   let enteredCount = 0;
   const enter = turns.enter.bind(turns);
   turns.enter = (...given) => {

@@ -13,7 +13,7 @@ Deno.test("Large responses get memory in their order of arrival, and small ones 
   assert(memory.tryReserve(late, 1000));
   memory.release(gone);
   memory.release(sending);
-  assertEquals(await Promise.all(waits), [false, true]);
+  assertEquals(await Promise.all(waits), ["released", "reserved"]);
 });
 
 Deno.test("Responses that have each reserved a part of their memory finish one by one", async () => {
@@ -23,5 +23,5 @@ Deno.test("Responses that have each reserved a part of their memory finish one b
   const waits = [memory.reserve(first, 4 * MIB), memory.reserve(second, 4 * MIB)];
   assertEquals(await Promise.race([waits[1], waits[0]!.then(() => "first")]), "first");
   memory.release(first);
-  assert(await waits[1]);
+  assertEquals(await waits[1], "reserved");
 });

@@ -54,9 +54,9 @@ export class BatchRoom {
 
   /** Waits for all the memory that the batch may need, so that batches finish one by one and do not grow together. */
   async wait(): Promise<void> {
-    const isRaised = await this.#reservation!.raise(Math.max(HTTP_BATCH_CHARS_MAX, this.#droppedChars));
+    const outcome = await this.#reservation!.raise(Math.max(HTTP_BATCH_CHARS_MAX, this.#droppedChars));
     this.#droppedChars = 0;
-    if (!isRaised) this.#isFull = true;
+    if (outcome === "released") this.#isFull = true;
   }
 }
 

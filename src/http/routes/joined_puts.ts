@@ -1,4 +1,4 @@
-/** Joins the puts that an HTTP batch starts at the same time, by the rule in `client/joining.ts`. @module */
+/** Joins the puts that an HTTP batch starts at the same time, by the rule in `client/library/joining.ts`. @module */
 import { ok, type Result } from "../../base/failure.ts";
 import {
   isJoinable,
@@ -8,7 +8,7 @@ import {
   type PutRequest,
   receiptOf,
   transactionOf,
-} from "../../client/joining.ts";
+} from "../../client/library/joining.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import { PUT_MANY_MAX, TRANSACTION_PARTS_MAX } from "../../protocol/limits.ts";
 import { wholeAnswers } from "../../protocol/put_answers.ts";

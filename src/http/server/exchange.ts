@@ -27,8 +27,8 @@ export interface HttpRequest {
 export interface Reservation {
   /** Raises the reservation to `bytes`, if that is possible without waiting. */
   tryRaise(bytes: number): boolean;
-  /** Waits until the reservation is raised to `bytes`. Resolves to false if the connection has closed. */
-  raise(bytes: number): Promise<boolean>;
+  /** Waits until the reservation is raised to `bytes`. It is released instead if the connection closes. */
+  raise(bytes: number): Promise<"reserved" | "released">;
 }
 
 /** The other side of a connection. */

@@ -11,7 +11,7 @@ const SMALL_RESPONSE_BYTES = 64 * 1024;
 
 interface Waiter {
   readonly bytes: number;
-  resolve(isReserved: boolean): void;
+  resolve(outcome: "reserved" | "released"): void;
 }
 
 /** The reservations of all connections of a server. Each connection, an `owner`, has at most one. */
@@ -35,8 +35,8 @@ export class ResponseMemory {
     return true;
   }
 
-  /** Waits until a reservation can be raised to `bytes`. Resolves to false if it is released before that. */
-  reserve(owner: object, bytes: number): Promise<boolean> {
+  /** Waits until a reservation can be raised to `bytes`. The wait also ends if it is released. */
+  reserve(owner: object, bytes: number): Promise<"reserved" | "released"> {
     return new Promise((resolve) => {
       this.#waiting.set(owner, { bytes, resolve });
       this.#admit();
@@ -52,7 +52,7 @@ export class ResponseMemory {
 
   /** Ends a reservation, and the wait for one. */
   release(owner: object): void {
-    this.#waiting.get(owner)?.resolve(false);
+    this.#waiting.get(owner)?.resolve("released");
     this.#waiting.delete(owner);
     this.#record(owner, 0);
     this.#admit();
@@ -71,7 +71,7 @@ export class ResponseMemory {
       if (!this.#fits(owner, bytes)) return;
       this.#waiting.delete(owner);
       this.#record(owner, bytes);
-      resolve(true);
+      resolve("reserved");
     }
   }
 

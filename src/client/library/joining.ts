@@ -3,11 +3,11 @@
  * in a strong keyspace, and a `put_many` in an eventual one.
  * @module
  */
-import { type Level, LEVELS } from "../protocol/level.ts";
-import { SMALL_VALUE_BYTES } from "../protocol/limits.ts";
-import type { OperationResult, Receipt } from "../protocol/reply.ts";
-import type { KeyRequest, Operation, PutManyRequest, Request } from "../protocol/request.ts";
-import { isTtl } from "../transport/codec/ttl.ts";
+import { type Level, LEVELS } from "../../protocol/level.ts";
+import { SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
+import type { OperationResult, Receipt } from "../../protocol/reply.ts";
+import type { KeyRequest, Operation, PutManyRequest, Request } from "../../protocol/request.ts";
+import { isTtl } from "../../transport/codec/ttl.ts";
 
 /** A request with a longer key or value is sent alone. */
 const KEY_CHARS_MAX = 256;
