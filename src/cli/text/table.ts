@@ -15,6 +15,9 @@ const INDENT = "    ";
 /** Text in which each character takes one column. */
 const NARROW = /^[ -~…–]*$/;
 
+/** The columns by which a torn character or colour code at the end of a text can make it seem wider. */
+const TORN_WIDTH_MAX = 4;
+
 /** Splits text into graphemes. It is created at its first use, because creating it takes about 20 ms. */
 let graphemes: Intl.Segmenter | undefined;
 
@@ -25,13 +28,28 @@ export function widthOf(text: string): number {
   return NARROW.test(plain) ? plain.length : stringWidth(text);
 }
 
+/**
+ * A start of `text` that is wider than `widthMax` columns, or else all of it. The time that this takes does not depend
+ * on the rest of the text.
+ */
+export function startOf(text: string, widthMax: number): string {
+  const needed = widthMax + TORN_WIDTH_MAX;
+  for (let length = 2 * needed; length < text.length; length *= 2) {
+    const start = text.slice(0, length);
+    if (widthOf(start) > needed) return start;
+  }
+  return text;
+}
+
 /** Shortens `text` to at most `widthMax` columns, with `…` in place of the removed end. */
 export function cut(text: string, widthMax: number): string {
-  if (widthOf(text) <= widthMax) return text;
+  const start = startOf(text, widthMax);
+  if (widthOf(start) <= widthMax) return text;
+  if (NARROW.test(start)) return `${start.slice(0, Math.max(0, widthMax - 1))}…`;
   let kept = "";
   let width = 1;
   graphemes ??= new Intl.Segmenter("en", { granularity: "grapheme" });
-  for (const { segment } of graphemes.segment(text)) {
+  for (const { segment } of graphemes.segment(start)) {
     width += widthOf(segment);
     if (width > widthMax) break;
     kept += segment;
@@ -107,7 +125,7 @@ export function formatTable(
  * remaining columns. If a line would be too long, the widest columns are narrowed to the same width.
  */
 function columnWidths(rows: readonly (readonly string[])[], widthMax: number): number[] {
-  const columnCount = Math.max(0, ...rows.map((row) => row.length));
+  const columnCount = rows.reduce((most, row) => Math.max(most, row.length), 0);
   const widths = new Array<number>(columnCount).fill(0);
   for (const row of rows) {
     for (const [column, cell] of row.entries()) {

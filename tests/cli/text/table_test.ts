@@ -32,6 +32,30 @@ Deno.test("text is cut by columns, never within a character", () => {
   assertEquals(cut("日本語", 1), "…");
 });
 
+Deno.test("only the start of a long text is measured to cut it", () => {
+  const { segment } = Intl.Segmenter.prototype;
+  let measuredMax = 0;
+  Intl.Segmenter.prototype.segment = function (text: string): Intl.Segments {
+    measuredMax = Math.max(measuredMax, text.length);
+    return segment.call(this, text);
+  };
+  try {
+    assertEquals(cut("x".repeat(5000), 4), "xxx…");
+    assertEquals(measuredMax, 0);
+    assertEquals(cut("Zoë 😀".repeat(1000), 7), "Zoë 😀…");
+    assert(measuredMax < 100, `${measuredMax} characters were measured`);
+  } finally {
+    Intl.Segmenter.prototype.segment = segment;
+  }
+  const marked = `e${"\u0301".repeat(500)}x`;
+  assertEquals(cut(marked, 2), marked);
+  assertEquals(cut(`${marked}yz`, 3), `${marked}…`);
+});
+
+Deno.test("a table may have more rows than a function may have arguments", () => {
+  assertEquals(formatTable(new Array(150_000).fill([])).length, 150_000);
+});
+
 Deno.test("a table fits the terminal: the widest columns are narrowed equally, and … marks cut text", () => {
   const rows = [["id", "state", "sees"], ["r1", "ready", "r2 r3 r4 r5 r6"], [
     "r2",
