@@ -313,7 +313,7 @@ Deno.test("JSON.md: the examples for holdings match the output", () => {
       ),
       keys,
     } as HoldingsView;
-    assertEquals(holdingsObject(view, view.keys), example);
+    assertEquals(holdingsObject(view), example);
   }
 });
 

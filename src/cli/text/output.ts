@@ -14,6 +14,9 @@ export type Paint = Omit<ReturnType<typeof pc.createColors>, "isColorSupported">
 
 export const NO_COLOURS = new Proxy({} as Paint, { get: () => String });
 
+/** A long line of JSON is written in parts of about this length. */
+const PART_LENGTH = 64 * 1024;
+
 /** Options of `Output`. */
 export interface OutputOptions {
   readonly isJson: boolean;
@@ -117,18 +120,39 @@ export class Output {
 
   /** Writes the JSON object of the result. */
   json(value: Readonly<Record<string, unknown>>): void {
+    if (!this.#isSilenced) this.#write(this.#jsonText(value) + "\n");
+  }
+
+  /** Like `json`, for an object whose last field is a list that may be too long for one string. */
+  jsonWithList(head: Readonly<Record<string, unknown>>, name: string, list: readonly object[]): void {
     if (this.#isSilenced) return;
+    const end = "]}";
+    this.#aside(() => {
+      let part = this.#jsonText({ ...head, [name]: [] }).slice(0, -end.length);
+      for (const [at, item] of list.entries()) {
+        part += (at === 0 ? "" : ",") + printable(JSON.stringify(item));
+        if (part.length < PART_LENGTH) continue;
+        this.#writeNow(part);
+        part = "";
+      }
+      this.#writeNow(`${part}${end}\n`);
+    });
+  }
+
+  #jsonText(value: Readonly<Record<string, unknown>>): string {
     const { line } = this.#options;
     const object = line === undefined ? value : { line, ...value };
     // Escape all control characters. Why: `\u001b` in a JSON string means the same as the character, and is harmless
     // on a terminal.
-    this.#write(printable(JSON.stringify(object)) + "\n");
+    return printable(JSON.stringify(object));
   }
 
   #write(text: string | Uint8Array): void {
-    this.#aside(() => {
-      if (!writeAll(Deno.stdout, text)) this.#isReaderGone = true;
-    });
+    this.#aside(() => this.#writeNow(text));
+  }
+
+  #writeNow(text: string | Uint8Array): void {
+    if (!writeAll(Deno.stdout, text)) this.#isReaderGone = true;
   }
 
   #aside(write: () => void): void {

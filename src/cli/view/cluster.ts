@@ -9,6 +9,7 @@ import type { Caller } from "../../client/caller.ts";
 import { inspectPages } from "../../client/pages.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import type { Failure } from "../../protocol/failure.ts";
+import { compareKeys } from "../../protocol/key_order.ts";
 import { PAGE_COUNT_MAX } from "../../protocol/limits.ts";
 import type { Held } from "../../protocol/reply.ts";
 import type { WireKey } from "../../protocol/request.ts";
@@ -37,8 +38,8 @@ export interface HoldingsView {
   readonly holders?: KeyHolders;
   readonly failures: ReadonlyMap<string, Failure>;
   readonly keys: readonly KeyView[];
-  /** Whether a listing was truncated after `pagesMax` pages. If so, `keys` may be incomplete or wrong. */
-  readonly isCut?: boolean;
+  /** The number of keys with equal copies that `keys` leaves out. */
+  readonly omittedCount?: number;
 }
 
 const NOTHING: Held["versions"] = [];
@@ -119,80 +120,150 @@ export async function askDigest(caller: Caller): Promise<Result<Digest, Failure>
   return ok(result.value.status.digest ?? {});
 }
 
-/**
- * Asks each replica for its versions of `keys`. If `keys` is empty, asks for all keys of the keyspace, up to
- * `pagesMax` pages. Replicas outside `holders` are not asked, because any data they still have is left over
- * from an earlier placement.
- */
+/** Which copies to compare. */
+export interface HoldingsQuery {
+  readonly replicas: readonly ReplicaAddress[];
+  readonly keyspace: string | undefined;
+  /** Empty for all keys of the keyspace. */
+  readonly keys: readonly string[];
+  /** Other replicas are not asked, because any data they still have is left over from an earlier placement. */
+  readonly holders?: KeyHolders | undefined;
+  /** Ends the comparison after one page from each replica. */
+  readonly isFirstPageOnly?: boolean;
+}
+
+/** How a comparison has ended. */
+export interface HoldingsEnd extends Pick<HoldingsView, "replicas" | "holders" | "failures"> {
+  /** Whether `isFirstPageOnly` has left keys out. */
+  readonly isCut: boolean;
+}
+
+/** Like `visitHoldings`, but collects all keys with their values. Requires: they fit into memory. */
 export async function askHoldings(
   caller: Pick<Caller, "ask">,
   replicas: readonly ReplicaAddress[],
   keyspace: string | undefined,
   keys: readonly string[],
   holders?: KeyHolders,
-  { pagesMax = Infinity }: { readonly pagesMax?: number } = {},
 ): Promise<HoldingsView> {
-  const asked = replicas.filter(({ id }) => holders?.any.has(id) ?? true);
-  const failures = new Map<string, Failure>();
-  let isCut = false;
-  const answers = await Promise.all(asked.map(async ({ id }) => {
-    const held = await askReplica(caller, id, keyspace, keys, pagesMax);
-    if (!held.ok) failures.set(id, held.failure);
-    else isCut ||= held.value.isCut;
-    return { id, entries: held.ok ? held.value.entries : [] };
-  }));
-  const answered = asked.map(({ id }) => id).filter((id) => !failures.has(id));
-  const byKey = new Map<WireKey, Map<string, Held["versions"]>>();
-  for (const { id, entries } of answers) {
-    for (const { key, versions } of entries) {
-      const ids = holders?.of(key);
-      const held = byKey.get(key) ??
-        new Map(answered.filter((other) => ids?.has(other) ?? true).map((other) => [other, NOTHING]));
-      byKey.set(key, held);
-      if (ids?.has(id) ?? true) held.set(id, versions);
-    }
-  }
-  const views = [...byKey].map(([key, held]): KeyView => {
-    const forms = new Set([...held.values()].map((versions) => JSON.stringify(versions)));
-    return { key, holders: holders?.of(key), held, isEqual: forms.size <= 1 };
-  });
-  views.sort((a, b) => compareKeys(a.key, b.key));
-  return { replicas: replicas.map(({ id }) => id), holders, failures, keys: views, isCut };
+  const views: KeyView[] = [];
+  const end = await visitHoldings(caller, { replicas, keyspace, keys, holders }, (view) => views.push(view));
+  return { ...end, keys: views };
 }
 
-async function askReplica(
+/**
+ * Asks each replica for its versions, and calls `visit` for each key, in key order. Of a whole keyspace, keeps at most
+ * two pages for each replica in memory. A replica that fails is left out of the keys that are visited from then on.
+ */
+export async function visitHoldings(
+  caller: Pick<Caller, "ask">,
+  query: HoldingsQuery,
+  visit: (view: KeyView) => void,
+): Promise<HoldingsEnd> {
+  const { holders, isFirstPageOnly = false } = query;
+  const replicas = query.replicas.map(({ id }) => id);
+  const asked = replicas.filter((id) => holders?.any.has(id) ?? true);
+  const listings = asked.map((id) => new Listing(id, pagesOf(caller, id, query)));
+  let hasMore: boolean;
+  do {
+    await Promise.all(listings.map((listing) => listing.fill()));
+    const answering = listings.filter(({ failure }) => failure === undefined);
+    // Stop when a listing needs its next page, because that page may have the lowest key.
+    while (!answering.some(({ needsPage }) => needsPage)) {
+      const [key] = answering.flatMap(({ nextKey }) => nextKey ?? []).sort(compareKeys);
+      if (key === undefined) break;
+      visit(takeKey(answering, key, holders?.of(key)));
+    }
+    hasMore = answering.some(({ needsPage }) => needsPage);
+  } while (hasMore && !isFirstPageOnly);
+  const failures = new Map(
+    listings.flatMap(({ id, failure }) => failure === undefined ? [] : [[id, failure]]),
+  );
+  return { replicas, holders, failures, isCut: hasMore };
+}
+
+/** Takes a key from the start of the listings, and compares its copies. */
+function takeKey(listings: readonly Listing[], key: WireKey, holders: KeyView["holders"]): KeyView {
+  const held = new Map<string, Held["versions"]>();
+  // Let equal copies share one list of versions, which saves memory if the view is kept.
+  const distinct = new Map<string, Held["versions"]>();
+  for (const listing of listings) {
+    const versions = listing.take(key);
+    if (holders?.has(listing.id) === false) continue;
+    const form = JSON.stringify(versions);
+    if (!distinct.has(form)) distinct.set(form, versions);
+    held.set(listing.id, distinct.get(form)!);
+  }
+  return { key, holders, held, isEqual: distinct.size <= 1 };
+}
+
+type HeldPages = ReturnType<typeof inspectPages>;
+
+/** The copies that one replica has sent, and that have not been compared yet. */
+class Listing {
+  readonly id: string;
+  failure: Failure | undefined;
+  readonly #pages: HeldPages;
+  #entries: Held[] = [];
+  #lastPageCount = 0;
+  #hasMore = true;
+
+  constructor(id: string, pages: HeldPages) {
+    this.id = id;
+    this.#pages = pages;
+  }
+
+  get nextKey(): WireKey | undefined {
+    return this.#entries[0]?.key;
+  }
+
+  get needsPage(): boolean {
+    return this.#hasMore && this.#entries.length === 0;
+  }
+
+  /**
+   * Reads the next page, unless entries of two pages are waiting. Reading one page ahead lets replicas with different
+   * keys be asked at the same time.
+   */
+  async fill(): Promise<void> {
+    if (!this.#hasMore || this.#entries.length > this.#lastPageCount) return;
+    const page = (await this.#pages.next()).value!;
+    if (!page.ok) {
+      this.failure = page.failure;
+      this.#hasMore = false;
+      return;
+    }
+    const { entries, more } = page.value;
+    this.#entries = this.#entries.concat(entries);
+    this.#lastPageCount = entries.length;
+    this.#hasMore = more && entries.length > 0;
+  }
+
+  /** Removes the versions of a key, and returns them. Requires: all lower keys have been taken. */
+  take(key: WireKey): Held["versions"] {
+    return this.nextKey === key ? this.#entries.shift()!.versions : NOTHING;
+  }
+}
+
+/** The versions on one replica, in key order. Named keys come as one page, because they have to be sorted. */
+async function* pagesOf(
   caller: Pick<Caller, "ask">,
   replica: string,
-  keyspace: string | undefined,
-  keys: readonly string[],
-  pagesMax: number,
-): Promise<Result<{ readonly entries: Held[]; readonly isCut: boolean }, Failure>> {
-  const entries: Held[] = [];
+  { keyspace, keys }: HoldingsQuery,
+): HeldPages {
   const request = { op: "inspect" as const, keyspace };
+  if (keys.length === 0) return yield* inspectPages((after) => ask(caller, replica, { ...request, after }));
+  const byKey = new Map<WireKey, Held>();
   for (let at = 0; at < keys.length;) {
     const asked = keys.slice(at, at + PAGE_COUNT_MAX);
     const page = await ask(caller, replica, { ...request, keys: asked });
-    if (!page.ok) return page;
-    entries.push(...page.value.entries);
+    if (!page.ok) return yield page;
+    for (const entry of page.value.entries) byKey.set(entry.key, entry);
     // Continue after the last key that was answered. With large values an answer may lack the last keys, but it
     // always has at least one key.
     at += page.value.more ? Math.max(1, page.value.entries.length) : asked.length;
   }
-  if (keys.length > 0) return ok({ entries, isCut: false });
-  let pageCount = 0;
-  for await (const page of inspectPages((after) => ask(caller, replica, { ...request, after }))) {
-    if (!page.ok) return page;
-    entries.push(...page.value.entries);
-    if (++pageCount >= pagesMax) {
-      return ok({ entries, isCut: page.value.more && page.value.entries.length > 0 });
-    }
-  }
-  return ok({ entries, isCut: false });
-}
-
-function compareKeys(a: WireKey, b: WireKey): number {
-  if (typeof a === "number" && typeof b === "number") return a - b;
-  return String(a) < String(b) ? -1 : String(a) > String(b) ? 1 : 0;
+  yield ok({ entries: [...byKey.values()].sort((a, b) => compareKeys(a.key, b.key)), more: false });
 }
 
 /**

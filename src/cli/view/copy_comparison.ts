@@ -1,6 +1,7 @@
 /**
- * Checks whether the copies of a large keyspace are equal: its replicas compare Merkle trees, without
- * repairing anything.
+ * Checks whether the copies of a large keyspace are equal, without reading its keys. The replicas of an eventual
+ * keyspace compare Merkle trees, and repair nothing. Those of a strong keyspace report how much of the log they have
+ * applied.
  * @module
  */
 import { ask } from "../../client/ask.ts";
@@ -10,9 +11,9 @@ import type { Call } from "../text/verb.ts";
 import { findPlacement } from "./cluster.ts";
 
 /** Maximum number of keys that a message lists. */
-const NAMED_KEYS_MAX = 8;
+export const NAMED_KEYS_MAX = 8;
 
-/** Runs the Merkle tree comparisons for one `wait converged` command. */
+/** Runs the comparisons for one `wait converged` command. */
 export class CopyComparison {
   /** If some replicas cannot compare their copies for this long, the caller has to read the keys instead. */
   timeoutMs = 3000;
@@ -26,13 +27,14 @@ export class CopyComparison {
 
   /**
    * Returns the reasons why the copies differ or may differ, or an empty list if the copies are equal.
-   * Returns undefined if the caller has to read the keys instead: the keyspace is strong or unknown, or
-   * comparisons have been failing for `timeoutMs`.
+   * Returns undefined if the caller has to read the keys instead: the keyspace is unknown, its replicas do not
+   * report the same log, or comparisons have been failing for `timeoutMs`.
    */
   async missing(keyspace: string | undefined, ids: readonly string[]): Promise<string[] | undefined> {
     const placement = await findPlacement({ ...this.#call, keyspace });
-    if (!placement.ok || placement.value.mode === "strong") return undefined;
-    const { name } = placement.value;
+    if (!placement.ok) return undefined;
+    const { name, mode } = placement.value;
+    if (mode === "strong") return await this.#behindInLog(name, ids);
     const keys = new Set<WireKey>();
     const open: string[] = [];
     let isBusy = false;
@@ -63,6 +65,25 @@ export class CopyComparison {
     }
     if (open.length > 0) return this.#isInTime(keyspace) ? open : undefined;
     return isBusy ? [`copies of ${name} are being repaired`] : [];
+  }
+
+  /**
+   * Names the replicas of a strong keyspace that lag. Voters that have applied the same entries of one log have the same
+   * values, because a member whose state hash differs loses its vote.
+   */
+  async #behindInLog(name: string, ids: readonly string[]): Promise<string[] | undefined> {
+    const results = await Promise.all(ids.map((id) => ask(this.#call.caller, id, { op: "status" })));
+    const members = results.flatMap((result) =>
+      result.ok ? result.value.status.groups?.find(({ keyspace }) => keyspace === name) ?? [] : []
+    );
+    if (members.length < ids.length) return undefined;
+    const voters = members.filter(({ voter }) => voter);
+    const logs = new Set(voters.map(({ group, generation }) => `${group} ${generation}`));
+    if (logs.size !== 1) return undefined;
+    const latest = Math.max(...voters.map(({ applied }) => applied));
+    return members.flatMap(({ voter, applied }, at) =>
+      voter && applied === latest ? [] : [`${ids[at]} has not caught up in ${name}`]
+    );
   }
 
   #isInTime(keyspace: string | undefined): boolean {

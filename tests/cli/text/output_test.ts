@@ -93,14 +93,15 @@ const HOLDINGS: HoldingsView = {
 
 Deno.test("inspect shows the copies of all replicas in columns", () => {
   assertEquals(
-    holdingsLines(HOLDINGS, HOLDINGS.keys, PLAIN).join("\n"),
+    holdingsLines(HOLDINGS, PLAIN).join("\n"),
     `key  r1                               r2          r3
 7    "x" 100 r1                       "x" 100 r1  ?
 12   (deleted) 200 r1                 -           ?
 13   "a\\n\\u001blong long lon… 300 r1  -           ?`,
   );
-  assertEquals(holdingsLines(HOLDINGS, [], PLAIN), []);
+  assertEquals(holdingsLines({ ...HOLDINGS, keys: [] }, PLAIN), []);
   assertEquals(summaryText({ replicas: ["r1"], failures: new Map(), keys: [] }), "no keys");
+  assertMatch(summaryText({ ...HOLDINGS, omittedCount: 5 }), /^8 keys, 1 differs;/);
   assertEquals(summaryText(HOLDINGS), "3 keys, 1 differs; r3 did not answer: connection refused");
 });
 
@@ -123,12 +124,12 @@ Deno.test("a replica that holds no copies by design is shown as such, and not co
   };
   const marking = { ...PLAIN, yellow: (text: unknown) => `!${text}` };
   assertEquals(
-    holdingsLines(view, view.keys, marking).join("\n"),
+    holdingsLines(view, marking).join("\n"),
     `key  r1          r2  r3  r4
 7    !"x" 100 r1  !-   !?   no copy`,
   );
   assertEquals(
-    holdingsLines(view, view.keys, PLAIN, 30).join("\n"),
+    holdingsLines(view, PLAIN, 30).join("\n"),
     `key  on  value    version
 7    r1  "x"      100 r1
      r2  -
@@ -179,7 +180,7 @@ Deno.test("on a narrow terminal inspect shortens stamps at the start, on a very 
       ]),
     }],
   };
-  const lines = (widthMax: number): string => holdingsLines(view, view.keys, PLAIN, widthMax).join("\n");
+  const lines = (widthMax: number): string => holdingsLines(view, PLAIN, widthMax).join("\n");
   assertEquals(
     lines(80),
     `key  r1                 r2                 r3                 r4
@@ -199,7 +200,7 @@ Deno.test("on a narrow terminal inspect shortens stamps at the start, on a very 
      r3     "hello wor…  …36000 r1
      r4     -`,
   );
-  assertEquals(lines(200), holdingsLines(view, view.keys, PLAIN).join("\n"));
+  assertEquals(lines(200), holdingsLines(view, PLAIN).join("\n"));
 });
 
 Deno.test("control characters are escaped for a terminal, as in JSON", () => {
@@ -245,7 +246,7 @@ Deno.test("inspect shows when a value expires, also if the terminal is too narro
   const replicas = ["r1", "r2", "r3", "r4"];
   const keys = [{ key: 7, isEqual: true, held: new Map(replicas.map((id) => [id, copy])) }];
   for (const widthMax of [120, 80]) {
-    const text = holdingsLines({ replicas, failures: new Map(), keys }, keys, PLAIN, widthMax).join("\n");
+    const text = holdingsLines({ replicas, failures: new Map(), keys }, PLAIN, widthMax).join("\n");
     assertMatch(text, /expires .* \(in 5 h\)/);
   }
 });

@@ -10,6 +10,8 @@ import { configOf } from "../../harness/replica_stage.ts";
 
 type Answer = Result<readonly RepairedPeer[], Failure>;
 
+const CONFIG = configOf({ main: { keys: "text" }, others: { log: { keys: "text", mode: "strong" } } });
+
 /** A comparison whose replicas answer a dry run like this. */
 function comparison(answers: Readonly<Record<string, Answer>>): CopyComparison {
   const caller: Pick<Caller, "ask"> = {
@@ -21,8 +23,7 @@ function comparison(answers: Readonly<Record<string, Answer>>): CopyComparison {
       return Promise.resolve({ replica, result: answer.ok ? ok(reply(answer.value)) : answer });
     },
   };
-  const config = configOf({ main: { keys: "text" }, others: { log: { keys: "text", mode: "strong" } } });
-  return new CopyComparison({ caller, config } as Call);
+  return new CopyComparison({ caller, config: CONFIG } as Call);
 }
 
 function found(
@@ -50,7 +51,6 @@ Deno.test("Copies are equal if no replica has found a difference to another one 
     r2: ok([found("r1", "compared")]),
   });
   assertEquals(await equal.missing("main", IDS), []);
-  assertEquals(await equal.missing("log", IDS), undefined, "a strong keyspace is never compared");
 });
 
 Deno.test("Keys that several replicas find different are named and counted once", async () => {
@@ -75,4 +75,22 @@ Deno.test("Copies of a busy replica are not equal yet; if two cannot be compared
   assertEquals(await apart.missing("main", IDS), ["r1 and r2 were not compared (r2 is down)"]);
   apart.timeoutMs = 0;
   assertEquals(await apart.missing("main", IDS), undefined);
+});
+
+Deno.test("Copies of a strong keyspace are equal if their voters have applied the same log", async () => {
+  const same = { keyspace: "log", group: "g", voter: true, applied: 9 };
+  const missing = (r2: object): Promise<string[] | undefined> => {
+    const ask = (replica: string): Promise<unknown> => {
+      const groups = [replica === "r2" ? { ...same, ...r2 } : same];
+      return Promise.resolve({ replica, result: ok({ kind: "status", status: { groups } }) });
+    };
+    return new CopyComparison({ caller: { ask }, config: CONFIG } as unknown as Call).missing("log", IDS);
+  };
+  assertEquals(await missing({}), []);
+  assertEquals(await missing({ applied: 8 }), ["r2 has not caught up in log"]);
+  assertEquals(await missing({ applied: 10 }), ["r1 has not caught up in log"]);
+  assertEquals(await missing({ voter: false }), ["r2 has not caught up in log"]);
+  for (const other of [{ group: "h" }, { generation: 1 }, { keyspace: "other" }]) {
+    assertEquals(await missing(other), undefined, "the keys have to be read");
+  }
 });
