@@ -40,19 +40,18 @@ export function judgeKeptWrites(
   { onlyWrites = false, anywhere = false }: { readonly onlyWrites?: boolean; readonly anywhere?: boolean } =
     {},
 ): Violation[] {
-  const violations: Violation[] = [];
   const touches = new Touches(history.operations);
   const collects = history.collectsTombstones === true;
   const allByKey = groupBy(collects ? history.operations : [], ({ key }) => key);
   const successful = history.operations.filter(({ op, outcome, version }) =>
     outcome === "ok" && (version || op === "get")
   );
-  for (const [key, operations] of groupBy(successful, (operation) => operation.key)) {
+  return [...groupBy(successful, (operation) => operation.key)].flatMap(([key, operations]) => {
     const writes = operations.filter(({ op }) => op !== "get");
     const reads = operations.filter(({ op }) => op === "get");
     const descent = touches.descentOf(key);
     const deletions = new Deletions(allByKey.get(key) ?? [], descent, { collects });
-    violations.push(
+    return [
       ...lostWrites(onlyWrites ? writes : operations, history, {
         key,
         descent,
@@ -64,9 +63,8 @@ export function judgeKeptWrites(
       ...(descent.hasContexts ? [] : misorderedWrites(writes, history)),
       ...sharedVersions(operations),
       ...staleReads(reads, writes, { history, descent, deletions }),
-    );
-  }
-  return violations;
+    ];
+  });
 }
 
 /** Checks the acknowledged writes of a whole history, with its last snapshots as final states. */
@@ -153,7 +151,7 @@ function lostWrites(
       violations.push(
         accuse(
           { kind: "lost", headline, sentence },
-          ...[operation, ...writers].sort((a, b) => a.invokedMs - b.invokedMs),
+          [operation, ...writers].sort((a, b) => a.invokedMs - b.invokedMs),
         ),
       );
       break;
@@ -194,7 +192,7 @@ function misorderedWrites(writes: readonly Operation[], history: History): Viola
       describeOperation(earlier)
     }; ${clocks}`;
     const headline = `${tellAfter(later, earlier)}, but the earlier write wins.`;
-    violations.push(accuse({ kind: "misordered", headline, sentence }, earlier, later));
+    violations.push(accuse({ kind: "misordered", headline, sentence }, [earlier, later]));
   }
   return violations;
 }
@@ -242,7 +240,7 @@ function sharedVersions(operations: readonly Operation[]): Violation[] {
           describeOperation(operation)
         }`;
         const headline = `${tell(operation)}, but the same version also has another value.`;
-        violations.push(accuse({ kind: "shared_version", headline, sentence }, other.operation, operation));
+        violations.push(accuse({ kind: "shared_version", headline, sentence }, [other.operation, operation]));
       }
       byDot.set(dot, { operation, value });
     }
@@ -288,7 +286,7 @@ function staleReads(
       const headline = `${tellAfter(read, write)}${
         descent.hasContexts ? ", which is missing from the answer" : ""
       }.`;
-      violations.push(accuse({ kind: "stale", headline, sentence }, write, ...others, read));
+      violations.push(accuse({ kind: "stale", headline, sentence }, [write, ...others, read]));
     }
   }
   return violations;
@@ -341,7 +339,7 @@ export function isLostWithDisks(operation: Operation, history: History): boolean
 
 function accuse(
   texts: Omit<Violation, "judge" | "operations">,
-  ...operations: readonly Operation[]
+  operations: readonly Operation[],
 ): Violation {
   return { judge: "kept_writes", ...texts, operations };
 }

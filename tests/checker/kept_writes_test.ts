@@ -4,6 +4,7 @@ import * as fc from "fast-check";
 import { judgeConvergence } from "../../src/checker/convergence.ts";
 import type { DiskLoss, FinalState, HistoryVersion, Operation } from "../../src/checker/history/history.ts";
 import { judgeKeptWrites } from "../../src/checker/kept_writes.ts";
+import { sized } from "../harness/sized.ts";
 
 const COPIES = 4;
 
@@ -325,4 +326,9 @@ Deno.test("Where copies may differ, a write is lost only if no replica has it", 
   const kindsWith = (r4: HistoryVersion | undefined): unknown[] =>
     judgeKeptWrites(history, finalsOf({ r1: undefined, r4 }), { anywhere: true }).map(({ kind }) => kind);
   assertEquals([kindsWith(FIVE), kindsWith(undefined)], [[], ["lost"]]);
+});
+
+Deno.test("A key may have more lost writes than a function may have arguments", () => {
+  const lost = new Array(sized(2, 150_000)).fill(put(2));
+  assertEquals(judge(lost, finalsOf({ r1: undefined })).length, lost.length);
 });

@@ -50,3 +50,9 @@ Deno.test("A get may return a value that was or may have been written, or nothin
   const { value: _value, ...nothing } = operation("get", "");
   assertEquals(judge(nothing), []);
 });
+
+Deno.test("A violation may name more puts than a function may have arguments", () => {
+  const refused = new Array(150_000).fill(operation("put", "x", { outcome: "fail" }));
+  const [violation] = judgeReadValues({ operations: [...refused, operation("get", "x")] });
+  assertEquals(violation!.operations.length, 150_001);
+});

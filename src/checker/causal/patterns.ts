@@ -144,7 +144,7 @@ class PatternSearch {
       if (write === source) continue;
       if (source && this.#order.precedes(source, write)) {
         const between = this.#order.between(source, write);
-        return this.#accuse("overwritten", operation, write, source, ...between);
+        return this.#accuse("overwritten", operation, write, [source, ...between]);
       }
       const earlier = this.#touches.of(write);
       if (!earlier || earlier.write === touch.write) continue;
@@ -204,7 +204,7 @@ class PatternSearch {
         [...found].filter((each) => each !== replaced.version),
         replaced.version,
       );
-      return this.#accuse("overwritten", operation, replaced.writer, ...way);
+      return this.#accuse("overwritten", operation, replaced.writer, way);
     }
     const missing = touch.descent.uncovered(found, [...due.keys()]);
     if (!missing) return undefined;
@@ -212,7 +212,7 @@ class PatternSearch {
       "missing",
       operation,
       due.get(missing)!,
-      ...touch.descent.explanation(found, missing),
+      touch.descent.explanation(found, missing),
     );
   }
 
@@ -220,7 +220,7 @@ class PatternSearch {
     kind: "missing" | "overwritten" | "older",
     later: Operation,
     earlier: Operation,
-    ...others: readonly Operation[]
+    others: readonly Operation[] = [],
   ): Pattern {
     const witness = [earlier, ...this.#order.between(earlier, later), ...others, later];
     return { kind, later, earlier, witness };

@@ -43,7 +43,7 @@ function impossibleReads(operations: readonly Operation[], writes: Writes): Viol
       const accuse = (
         kind: "unwritten" | "failed" | "early",
         sentence: string,
-        ...guilty: Operation[]
+        guilty: readonly Operation[],
       ): void => {
         const headline = impossibleRead(read, value, kind);
         violations.push({ judge: "read_values", kind, headline, sentence, operations: guilty });
@@ -52,15 +52,14 @@ function impossibleReads(operations: readonly Operation[], writes: Writes): Viol
       const list = writes.get(read.key)?.get(value) ?? [];
       const done = list.filter(({ outcome }) => outcome !== "fail");
       const [write] = done.length > 0 ? done : list;
-      if (!write) accuse("unwritten", `${got}, but no client had put ${showValue(value)}`, read);
+      if (!write) accuse("unwritten", `${got}, but no client had put ${showValue(value)}`, [read]);
       else if (done.length === 0) {
-        accuse("failed", `${got}, but this write had failed: ${describeOperation(write)}`, ...list, read);
+        accuse("failed", `${got}, but this write had failed: ${describeOperation(write)}`, [...list, read]);
       } else if (done.every(({ invokedMs }) => invokedMs > read.endedMs)) {
         accuse(
           "early",
           `${got}, but this value was written only later: ${describeOperation(write)}`,
-          read,
-          ...done,
+          [read, ...done],
         );
       }
     }

@@ -1,7 +1,7 @@
 /** The tables of the timeline page: operations, faults and final states. @module */
 import { type HeldKey, heldVersions, type Operation, touchedVersions } from "../history/history.ts";
 import { nameVersion, shortName } from "../history/operation_text.ts";
-import { cutText, element, escapeText, type Markup } from "./markup.ts";
+import { cutText, element, escapeText, joinMarkup, type Markup } from "./markup.ts";
 import { contentText, quoted, type TimelineStory } from "./story.ts";
 
 /** Limit on the keys in the table of final states. */
@@ -154,7 +154,7 @@ function table(caption: string, heads: readonly string[], rows: readonly Markup[
         {},
         element("tr", {}, ...heads.map((head) => element("th", { scope: "col" }, escapeText(head)))),
       ),
-      element("tbody", {}, ...rows),
+      element("tbody", {}, joinMarkup(rows)),
     ),
   );
 }
