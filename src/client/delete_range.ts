@@ -1,9 +1,15 @@
-/** Deletes all keys of a range, one by one, for the library, HTTP and the command line. @module */
+/**
+ * Deletes all keys of a range, for the library, HTTP and the command line. In a strong keyspace many keys share a
+ * transaction; in an eventual one, each key has its own request.
+ * @module
+ */
+import { utf8Length } from "../base/bytes.ts";
 import { counted } from "../base/counted.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
 import { type Failure, isDefinite } from "../protocol/failure.ts";
 import { show, wrongField } from "../protocol/fields.ts";
 import { type Level, requiredCount } from "../protocol/level.ts";
+import { TRANSACTION_PARTS_MAX } from "../protocol/limits.ts";
 import type { Receipt } from "../protocol/reply.ts";
 import type { WireKey } from "../protocol/request.ts";
 import { encodeSession } from "../protocol/tokens.ts";
@@ -15,7 +21,11 @@ export interface Deleter {
   readonly send: SendScan;
   /** Deletes a key with all its siblings. Throws `QuartetError`, as `send` may. */
   delete(key: WireKey, options: { readonly level?: Level; readonly session?: string }): Promise<Receipt>;
-  /** How many deletes may be started together now. */
+  /** Runs deletes as one transaction. Throws `QuartetError`. If absent, each key has its own request. */
+  transact?(then: readonly { readonly op: "delete"; readonly key: WireKey }[]): Promise<unknown>;
+  /** Repeats a delete or a transaction while it fails temporarily. */
+  persist?<T>(attempt: () => Promise<T>): Promise<T>;
+  /** How many deletes of single keys may be started together now. */
   concurrency?(): number;
   /**
    * When this signal is aborted, the deletes in flight finish, no more are started, and the signal's reason is
@@ -33,6 +43,12 @@ export interface Deletion {
 }
 
 const CONCURRENCY = 256;
+
+/** A key costs less in a transaction, so this many times as many keys may be deleted together. */
+const JOINED_TIMES = 4;
+
+/** The keys of one transaction take at most this many bytes as JSON, so that it fits into any `line_bytes_max`. */
+const TRANSACTION_BYTES_MAX = 32 * 1024;
 
 /** Like `deleteRange`, but refuses a prefix that would select all keys. */
 export async function deletePrefix(
@@ -58,15 +74,17 @@ export async function deleteRange(deleter: Deleter, range: KeyRange): Promise<De
   let deleted = 0;
   let mayHaveDeleted = false;
   try {
-    for await (const { keys, level } of portions(deleter, { ...range, keys_only: true })) {
+    const listed = { ...range, keys_only: true } as const;
+    const first = await firstPage(deleter.send, listed);
+    const deletes = new KeyDeletes(deleter, first.level);
+    for await (const keys of portions(deleter, { ...listed, level: first.level }, { first, deletes })) {
       deleter.stop?.throwIfAborted();
       // Refuse a number as the upper bound of text keys. The listing compares the bound as text, so `before: 5` would
       // delete the key "10".
       if (typeof range.before === "number" && typeof keys[0] === "string") {
         throw new QuartetError(wrongField("before", range.before, "text, like the keys of this keyspace"));
       }
-      const results = await Promise.all(keys.map((key) => deleteKey(deleter, key, level)));
-      const failures = results.flatMap((failure) => failure ?? []);
+      const failures = await deletes.run(keys);
       deleted += keys.length - failures.length;
       mayHaveDeleted = deleted > 0 || !failures.every(isDefinite);
       deleter.onProgress?.(deleted);
@@ -104,15 +122,18 @@ export function deletedCount(
   return fail({ code: failure.code, message, definite: false });
 }
 
-async function* portions(deleter: Deleter, range: Range): AsyncGenerator<{ keys: WireKey[]; level: Level }> {
-  const first = await firstPage(deleter.send, range);
-  const { level } = first;
+/** Yields the keys that are deleted together. */
+async function* portions(
+  deleter: Deleter,
+  range: Range,
+  { first, deletes }: { readonly first: RangePage; readonly deletes: KeyDeletes },
+): AsyncGenerator<WireKey[]> {
   const concurrency = (): number => deleter.concurrency?.() ?? CONCURRENCY;
   // A deletion that gets only a share of the usual concurrency also gets only that share of the memory for reading
   // ahead.
   const aheadBytes = (): number => AHEAD_BYTES_MAX * concurrency() / CONCURRENCY;
-  for await (const keys of existingKeys(deleter.send, { ...range, level }, { first, aheadBytes })) {
-    while (keys.length > 0) yield { keys: keys.splice(0, concurrency()), level };
+  for await (const keys of existingKeys(deleter.send, range, { first, aheadBytes })) {
+    while (keys.length > 0) yield keys.splice(0, concurrency() * Math.min(JOINED_TIMES, deletes.keysMax));
   }
 }
 
@@ -131,17 +152,81 @@ async function firstPage(send: SendScan, range: Range): Promise<RangePage> {
   return orThrow(isStrong ? await rangePage(send, { ...range, level: "LINEARIZABLE" }) : quorum);
 }
 
-async function deleteKey(deleter: Deleter, key: WireKey, level: Level): Promise<Failure | undefined> {
-  try {
-    const { superseded_by: later } = await deleter.delete(key, { level });
+/** Deletes keys with as few requests as the keyspace accepts. */
+class KeyDeletes {
+  /** The most keys in one request. It falls when a transaction is refused. */
+  keysMax: number;
+  readonly #deleter: Deleter;
+  readonly #level: Level;
+
+  constructor(deleter: Deleter, level: Level) {
+    this.#deleter = deleter;
+    this.#level = level;
+    // Only a strong keyspace accepts the level `LINEARIZABLE`.
+    const canJoin = level === "LINEARIZABLE" && deleter.transact !== undefined;
+    this.keysMax = canJoin ? TRANSACTION_PARTS_MAX : 1;
+  }
+
+  /** Sends all requests at once. Resolves to one failure for each key that is not known to be deleted. */
+  async run(keys: readonly WireKey[]): Promise<Failure[]> {
+    return (await Promise.all(partsOf(keys, this.keysMax).map((part) => this.#runPart(part)))).flat();
+  }
+
+  async #runPart(keys: readonly WireKey[]): Promise<Failure[]> {
+    const attempt = (): Promise<boolean> => keys.length === 1 ? this.#delete(keys[0]!) : this.#transact(keys);
+    try {
+      const isDeleted = await (this.#deleter.persist?.(attempt) ?? attempt());
+      return isDeleted ? [] : await this.run(keys);
+    } catch (error) {
+      if (!(error instanceof QuartetError)) throw error;
+      const others = keys.length === 1 ? "" : ` and ${keys.length - 1} more`;
+      const failure = { ...error.failure, message: `key ${show(keys[0])}${others}: ${error.message}` };
+      return keys.map(() => failure);
+    }
+  }
+
+  async #delete(key: WireKey): Promise<true> {
+    const level = this.#level;
+    const { superseded_by: later } = await this.#deleter.delete(key, { level });
     // The delete has lost to a version from a clock that is ahead. Delete again, in a session that has seen that
     // version, which gives the second delete a later stamp.
     if (later) {
-      await deleter.delete(key, { level, session: encodeSession({ stamp: later.stamp, vector: {} }) });
+      await this.#deleter.delete(key, { level, session: encodeSession({ stamp: later.stamp, vector: {} }) });
     }
-    return undefined;
-  } catch (error) {
-    if (!(error instanceof QuartetError)) throw error;
-    return { ...error.failure, message: `key ${show(key)}: ${error.message}` };
+    return true;
   }
+
+  /** Resolves to false, and lowers `keysMax`, if the transaction was refused but smaller requests may succeed. */
+  async #transact(keys: readonly WireKey[]): Promise<boolean> {
+    try {
+      await this.#deleter.transact!(keys.map((key) => ({ op: "delete", key })));
+      return true;
+    } catch (error) {
+      if (!(error instanceof QuartetError) || !isDefinite(error.failure)) throw error;
+      // A transaction must fit into `value_bytes_max`. And a replica that is short of memory refuses every transaction,
+      // but still accepts single deletes, which free its memory.
+      if (error.code === "too_large") this.keysMax = Math.min(this.keysMax, Math.ceil(keys.length / 2));
+      else if (error.code === "memory_full") this.keysMax = 1;
+      else throw error;
+      return false;
+    }
+  }
+}
+
+/** Splits keys into the lists that share a request. */
+function partsOf(keys: readonly WireKey[], keysMax: number): WireKey[][] {
+  const parts: WireKey[][] = [];
+  let bytes = 0;
+  for (const key of keys) {
+    const keyBytes = utf8Length(JSON.stringify(key));
+    const part = parts.at(-1);
+    if (part !== undefined && part.length < keysMax && bytes + keyBytes <= TRANSACTION_BYTES_MAX) {
+      part.push(key);
+      bytes += keyBytes;
+    } else {
+      parts.push([key]);
+      bytes = keyBytes;
+    }
+  }
+  return parts;
 }

@@ -423,7 +423,7 @@ class Client:
         return int(self._call("GET", _path("/count", **_range(prefix, after, before, level)), repeats=False)["count"])
 
     def delete_prefix(self, prefix: str, *, level: str | None = None) -> int:
-        """Deletes the keys that start with `prefix`, one by one, and returns their number."""
+        """Deletes the keys that start with `prefix`, and returns their number. This is not atomic."""
         path = _path("/keys", prefix=_filled("prefix", prefix), level=_level(level), session=self.session)
         return int(self._call("DELETE", path, writes=True, repeats=False)["deleted"])
 

@@ -139,3 +139,20 @@ Deno.test("Byte keys end before a number, and have no separator", async () => {
     assertEquals((await http.ask("GET", `/v1/keyspaces/main/keys?${query}`)).status, 400);
   }
 });
+
+Deno.test("A delete by prefix joins strong keys in a transaction, unless memory is too short for one", async () => {
+  const path = "/v1/keyspaces/ledger/keys";
+  for (const [usedMib, expected] of [[100, ["txn"]], [710, ["txn", "delete", "delete"]]] as const) {
+    const http = new StagedApi({ others: { ledger: { mode: "strong", keys: "text" } } });
+    http.stage.tick(1000);
+    for (const key of ["a1", "a2", "b"]) await http.ask("PUT", `${path}/${key}`, { body: { value: "v" } });
+    http.stage.memory = { kind: "memory", usedBytes: usedMib * 2 ** 20, limitBytes: 1000 * 2 ** 20 };
+    http.stage.tick(1000);
+    http.requests.length = 0;
+    const { json } = await http.ask("DELETE", `${path}?prefix=a&session=`);
+    assertEquals(json.deleted, 2);
+    assertMatch(json.session, /./);
+    assertEquals(http.requests.map(({ op }) => op), ["scan", ...expected]);
+    assertEquals((await http.ask("GET", path)).json.entries.length, 1);
+  }
+});

@@ -53,7 +53,7 @@ const BOUNDS_WIDTH_MAX = 20;
 
 const RANGE_HELP =
   `With --prefix, --after or --before there is no KEY: it deletes what the verb keys lists with the same prefix and bounds.
---all empties the keyspace that --keyspace names. Both forms count the keys and ask first, and then delete them one by one,
+--all empties the keyspace that --keyspace names. Both forms count the keys and ask first, and then delete them,
 by default at QUORUM or above. This is not atomic, and also deletes the keys of locks. After a failure or Ctrl-C, run the
 same command again.`;
 
@@ -206,8 +206,9 @@ async function deleteKeys(job: Job, part: BoundedPart, total: number | undefined
   const deleter: Deleter = {
     stop: cluster.stop,
     send: (scan) => sendPatiently(cluster, scan),
-    delete: (key, { session }) =>
-      persist(cluster, () => (session ? client.session(session) : client).delete(key)),
+    delete: (key, { session }) => (session ? client.session(session) : client).delete(key),
+    transact: (then) => client.transaction({ then }),
+    persist: (attempt) => persist(cluster, attempt),
     onProgress(count): void {
       deleted = count;
       show(count);
