@@ -50,6 +50,8 @@ export class StateValues {
   readonly #range: KeyRange;
   /** The changes since the last `takeChanges`. */
   #changed = new Map<ByteString, HashedValue | null>();
+  /** The keys in `#changed` that had no value at the last `takeChanges`. */
+  #created = new Set<ByteString>();
   /** The changes that `takeChanges` returned and that are not on disk yet. */
   #storing: ChangedValues = new Map();
   /** The cache of recently used keys. Its entries are called slots. */
@@ -167,7 +169,11 @@ export class StateValues {
    */
   put(slot: KeySlot, old: HashedValue | undefined, next: HashedValue | undefined): void {
     const { storeKey } = slot;
-    this.#changed.set(storeKey, next ?? null);
+    if (old === undefined && !this.#changed.has(storeKey)) this.#created.add(storeKey);
+    // Store no tombstone for a key that the store has never seen. A lock creates and deletes a key each time it is
+    // taken, and every later scan of its line would have to skip those tombstones.
+    if (next === undefined && this.#created.delete(storeKey)) this.#changed.delete(storeKey);
+    else this.#changed.set(storeKey, next ?? null);
     keep(slot, next);
     this.#totals?.replace(slot, old, next);
     if (this.#check !== undefined && storeKey < this.#check.next) {
@@ -192,6 +198,7 @@ export class StateValues {
     // `onStored`.
     this.#storing = this.#storing.size === 0 ? this.#changed : new Map([...this.#storing, ...this.#changed]);
     this.#changed = new Map();
+    this.#created = new Set();
     return this.#storing;
   }
 

@@ -146,6 +146,16 @@ Deno.test("H19: stored values and large results leave the memory, and a view rea
   values.end();
 });
 
+Deno.test("A deleted key leaves a tombstone only if the store may have its value", () => {
+  const { state } = new StrongState();
+  state.apply(write(1, "stored", "x"));
+  state.takeChanges();
+  for (const key of ["stored", "brief"]) {
+    for (const value of [undefined, "y", undefined]) state.apply(write(2, key, value));
+  }
+  assertEquals([...state.takeChanges().values.values()], [null]);
+});
+
 function drawCommand(random: Random, state: StateMachine, stamp: number): Command {
   const key = `k${random.below(12)}`;
   const held = state.get(key);
