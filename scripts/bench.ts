@@ -4,6 +4,7 @@ import { UsageError } from "../src/cli/text/arguments.ts";
 import { whyNoStrace } from "../tests/harness/abilities.ts";
 import { LocalCluster } from "../tests/harness/processes.ts";
 import { measureEndurance } from "./bench/endurance.ts";
+import { measureFeatures } from "./bench/features.ts";
 import { fillCluster } from "./bench/fill.ts";
 import { measureHttp } from "./bench/http_load.ts";
 import { disposable } from "./bench/interrupt.ts";
@@ -30,7 +31,7 @@ import { runTask } from "./task.ts";
 /** Runs a benchmark, or prints saved results or the help text. Resolves to the exit code. */
 async function bench(options: BenchOptions): Promise<number> {
   const { mode, tableName, saveName, binary } = options;
-  const peer = mode === "sick" || mode === "watches" ? "etcd" : options.peer;
+  const peer = ["sick", "watches", "features"].includes(mode) ? "etcd" : options.peer;
   const isLibrary = options.isLibrary ||
     ["latency", "watches", "sick", "overload", "ycsb", "grow"].includes(mode);
   // Why: etcd's client for Node is much slower than its Go client, which can only run the plain load.
@@ -47,7 +48,8 @@ async function bench(options: BenchOptions): Promise<number> {
   }
   // Checks the programs first. Why: a missing one must be reported before the measurement.
   const peers = mode === "latency" ? ["etcd", "nats"] as const : [peer].filter((name) => name !== undefined);
-  const servers = await Promise.all(peers.map((name) => PEERS[name].version({ isLibrary: isPeerOnNode })));
+  const needsNoGo = isPeerOnNode || mode === "features";
+  const servers = await Promise.all(peers.map((name) => PEERS[name].version({ isLibrary: needsNoGo })));
   const libraries = isLibrary ? await installLibraries() : undefined;
   const versions = peers.map((name, index) =>
     libraries && isPeerOnNode && name !== "plain"
@@ -64,9 +66,8 @@ async function bench(options: BenchOptions): Promise<number> {
   await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
   Deno.env.set("TMPDIR", directory);
   const machineBefore = await describeMachine(versions.join(", ") || undefined);
-  const origin = ["scans", "ycsb", "grow"].includes(mode)
-    ? "its script"
-    : binary ?? (["endurance", "stalls", "latency", "watches"].includes(mode) ? "its script" : "source");
+  const origin = ["scans", "ycsb", "grow"].includes(mode) ? "its script" : binary ??
+    (["endurance", "stalls", "latency", "watches", "features"].includes(mode) ? "its script" : "source");
   const readSteal = startStealMeter();
   const machineNow = (): Machine => ({ ...machineBefore, stolenShare: readSteal() });
   const show = ({ fields, lines, table, exitCode = 0 }: Report, machine = machineNow()): number => {
@@ -84,6 +85,7 @@ async function bench(options: BenchOptions): Promise<number> {
   if (mode === "stalls") return show(await measureStalls(options));
   if (mode === "latency") return show(await measureLatency(options));
   if (mode === "watches") return show(await measureWatches(options));
+  if (mode === "features") return show(await measureFeatures(options));
   if (mode === "sick") return show(await measureSick(options));
   if (mode === "overload") return show(await measureOverload(options));
   await using quartet = await startQuartet(options);

@@ -57,6 +57,10 @@ const FLAGS: Flags = {
     help: "only measure calls at a fixed rate, a watch, and the loss of the leader, beside etcd and NATS",
   },
   watches: { value: "COUNT", help: "only measure what COUNT watches of one program cost, beside etcd" },
+  features: {
+    help:
+      "only time folders, a lock, a range delete and HTTP batches, beside etcd; default: 100000 keys of 8 bytes",
+  },
   sick: { help: "only measure the library while one of three replicas is sick, beside etcd" },
   overload: { help: "only offer three replicas twice their capacity, by default for 30 seconds" },
   endurance: {
@@ -76,6 +80,7 @@ const MODES = [
   "scans",
   "latency",
   "watches",
+  "features",
   "sick",
   "overload",
   "ycsb",
@@ -83,6 +88,25 @@ const MODES = [
   "stalls",
   "endurance",
 ] as const;
+
+/** The modes that have their own defaults for `--value-bytes` and `--keys`. */
+const VALUE_BYTES: Readonly<Record<string, number>> = {
+  ycsb: 1000,
+  grow: 1000,
+  latency: 1000,
+  engine: 100,
+  scans: 100,
+  features: 8,
+};
+const KEY_COUNTS: Readonly<Record<string, number>> = {
+  grow: 1_000_000,
+  ycsb: 100_000,
+  stalls: 100_000,
+  features: 100_000,
+  engine: 200_000,
+  scans: 200_000,
+};
+
 const OPERATIONS: readonly Operation[] = [
   { op: "mix", level: "ONE" },
   ...[undefined, ...EVENTUAL_LEVELS].map((level) => ({ op: "put", level } as const)),
@@ -136,7 +160,7 @@ export const parseBenchOptions = (args: readonly string[]) => {
   const fixed = ["peer", "ops", "clients", "connections", "coordinator", "generators", "syncs", "lease"].find(
     (name) => flags.has(name),
   );
-  if ((mode === "latency" || mode === "watches") && fixed !== undefined) {
+  if (["latency", "watches", "features"].includes(mode) && fixed !== undefined) {
     throw new UsageError(`--${mode} and --${fixed} cannot be combined`);
   }
   const excluded = [mode, "connections"].find((name) => isLibrary && name !== "help" && flags.has(name));
@@ -157,7 +181,6 @@ export const parseBenchOptions = (args: readonly string[]) => {
     valueOf("ycsb", "A to F, U, all", (name) => ["all", ...letters].includes(name))?.split(",") ?? [];
   // Only whole seconds with --http. Why: wrk and ab accept no others.
   const isFraction = mode !== "http" && /^0\.[1-9]$/.test(flags.get("seconds") ?? "");
-  const isBulk = mode === "engine" || mode === "scans";
   const secondsDefault = mode === "overload" ? 30 : mode === "watches" ? WATCH_MS_DEFAULT / 1000 : 3;
   const replicaIds = peer === undefined ? ["r1", "r2", "r3", "r4"] : ["r1", "r2", "r3"];
   return {
@@ -183,16 +206,8 @@ export const parseBenchOptions = (args: readonly string[]) => {
     clientsPerConnection: peer === "etcd" ? 64 : 1,
     seconds: isFraction ? Number(flags.get("seconds")) : integer("seconds", secondsDefault, 3600),
     rounds: integer("rounds", 5, 1000),
-    valueSizes: integers(
-      "value-bytes",
-      hasRecords || mode === "latency" ? "1000" : isBulk ? "100" : "128",
-      1024 * 1024,
-    ),
-    keyCount: integer(
-      "keys",
-      mode === "grow" ? 1_000_000 : hasRecords || mode === "stalls" ? 100_000 : isBulk ? 200_000 : 10_000,
-      1_000_000,
-    ),
+    valueSizes: integers("value-bytes", `${VALUE_BYTES[mode] ?? 128}`, 1024 * 1024),
+    keyCount: integer("keys", KEY_COUNTS[mode] ?? 10_000, 1_000_000),
     generatorCount: integer("generators", 1, 64),
     /** A replica id, or `all` for round-robin. If undefined, `coordinatorOf` chooses the coordinator. */
     coordinator: choice("coordinator", [...replicaIds, "all"]),
