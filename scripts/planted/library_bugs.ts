@@ -130,6 +130,15 @@ export const LIBRARY_BUGS = {
     testName: "renewed behind",
     changes: [{ file: "client/library/lease.ts", find: ', order: "none"', put: "" }],
   },
+  lock_shortcut_ignores_log: {
+    test: "tests/sim/library/free_lock_test.ts",
+    testName: "exclude each other",
+    changes: [{
+      file: "replica/strong/group.ts",
+      find: "if (keysIn(command).some((key) => String(key).startsWith(prefix))) return false;",
+      put: "",
+    }],
+  },
   small_write_passes_large_one: {
     judge: "healthy",
     draw: { load: "backlogs" },

@@ -14,6 +14,7 @@ const REPLY_KINDS = {
   repair: "repaired",
   scan: "page",
   status: "status",
+  txn: "transacted",
   watch: "changes",
 } as const;
 

@@ -1,8 +1,9 @@
 /** Tokens on real replicas: what each right allows in every request and route, and how tokens end. @module */
-import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { Caller } from "../../../src/client/caller.ts";
 import { Connection } from "../../../src/client/connection.ts";
 import { connect } from "../../../src/client/library/connect.ts";
+import { QuartetError } from "../../../src/client/library/quartet_error.ts";
 import { TcpLink } from "../../../src/client/tcp_link.ts";
 import type { Request } from "../../../src/protocol/request.ts";
 import { REQUEST_RIGHTS, routeRight } from "../../../src/protocol/rights.ts";
@@ -302,6 +303,24 @@ clusterTest(
     assertEquals(await Promise.all(lines.map(exitOf)), [2, 0, 0, 8]);
     await using kv = await connect({ addresses: `${host}:${port}`, token, keyspace: "ledger" });
     assert((await kv.transaction({ then: [{ op: "get", key: KEY }] })).succeeded);
+  },
+);
+
+clusterTest(
+  "rights: a lock needs the right write for its keyspace, and no other",
+  CLUSTER,
+  async (cluster) => {
+    const { host, port } = cluster.places[0]!;
+    const connectWith = async (line: string) =>
+      connect({ addresses: `${host}:${port}`, token: await create(cluster, line), keyspace: "ledger" });
+    await using writer = await connectWith("writer --write ledger");
+    // The first write of a keyspace takes no shortcut, and the second lock does.
+    for (const ticket of [/~[0-5]/, /~[6-9]/]) {
+      assertMatch(String(await writer.withLock("a", ({ key }) => key)), ticket);
+    }
+    await using reader = await connectWith("reader --read ledger --write main");
+    assertEquals((await assertRejects(() => reader.lock("a"), QuartetError)).code, "forbidden");
+    assertEquals(await reader.count("lock/"), 0);
   },
 );
 
