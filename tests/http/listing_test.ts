@@ -140,9 +140,9 @@ Deno.test("Byte keys end before a number, and have no separator", async () => {
   }
 });
 
-Deno.test("A delete by prefix joins strong keys in a transaction, unless memory is too short for one", async () => {
+Deno.test("A delete by prefix joins strong keys in a transaction, also if memory is too short for puts", async () => {
   const path = "/v1/keyspaces/ledger/keys";
-  for (const [usedMib, expected] of [[100, ["txn"]], [710, ["txn", "delete", "delete"]]] as const) {
+  for (const usedMib of [100, 710]) {
     const http = new StagedApi({ others: { ledger: { mode: "strong", keys: "text" } } });
     http.stage.tick(1000);
     for (const key of ["a1", "a2", "b"]) await http.ask("PUT", `${path}/${key}`, { body: { value: "v" } });
@@ -152,7 +152,7 @@ Deno.test("A delete by prefix joins strong keys in a transaction, unless memory 
     const { json } = await http.ask("DELETE", `${path}?prefix=a&session=`);
     assertEquals(json.deleted, 2);
     assertMatch(json.session, /./);
-    assertEquals(http.requests.map(({ op }) => op), ["scan", ...expected]);
+    assertEquals(http.requests.map(({ op }) => op), ["scan", "txn"]);
     assertEquals((await http.ask("GET", path)).json.entries.length, 1);
   }
 });

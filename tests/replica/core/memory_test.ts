@@ -2,6 +2,7 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { byteString } from "../../../src/base/bytes.ts";
 import { Warnings } from "../../../src/base/warnings.ts";
+import type { Operation, Transaction } from "../../../src/protocol/request.ts";
 import { MemoryGuard } from "../../../src/replica/core/memory_guard.ts";
 import { ReplicaStage, type StageOptions } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
@@ -178,4 +179,30 @@ Deno.test("Memory: a strong keyspace continues without a full follower, which ca
   cluster.tick(5000);
   const [first, ...others] = all.map((stage) => stage.status().groups![0]!.applied);
   assertEquals(others, [first, first]);
+});
+
+Deno.test("Memory: a transaction that stores no value counts as a delete, at the leader and at followers", () => {
+  const cluster = new StagedCluster({ memberCount: 3, main: { mode: "strong", keys: "text" } });
+  cluster.tick(1000);
+  const all = [...cluster.stages.values()];
+  const leader = all.find((stage) => stage.status().groups?.[0]?.role === "leader")!;
+  const run = (transaction: Partial<Transaction>): string => {
+    const asked = leader.request({ op: "txn", if: [], then: [], else: [], ...transaction });
+    cluster.tick(200);
+    const reply = leader.reply(asked);
+    return reply?.ok ? "ok" : reply?.failure.code ?? "no answer";
+  };
+  const put = (key: string, value = "x"): Operation => ({ op: "put", key, value });
+  const remove = (key: string): Operation => ({ op: "delete", key });
+  assertEquals(run({ then: [put("a"), put("b"), put("lock")] }), "ok");
+  for (const stage of all) stage.memory = use(stage === leader ? 800 : 900);
+  cluster.tick(50);
+  assertEquals(run({ then: [{ op: "get", key: "a" }] }), "ok");
+  assertEquals(run({ then: [remove("a"), remove("b")] }), "ok");
+  assertEquals(run({ if: [{ key: "lock", value: "x" }], then: [remove("lock")] }), "ok");
+  assertEquals(run({ then: [remove("a")], else: [put("a", "")] }), "memory_full");
+  assertEquals(run({ then: [{ op: "increment", key: "a", by: 1 }] }), "memory_full");
+  leader.memory = use(900);
+  cluster.tick(50);
+  assertEquals(run({ then: [remove("a"), remove("b")] }), "memory_full");
 });

@@ -207,7 +207,7 @@ async function deleteKeys(job: Job, part: BoundedPart, total: number | undefined
     stop: cluster.stop,
     send: (scan) => sendPatiently(cluster, scan),
     delete: (key, { session }) => (session ? client.session(session) : client).delete(key),
-    transact: (then) => client.transaction({ then }),
+    transact: (then, options) => client.transaction({ then }, options),
     persist: (attempt) => persist(cluster, attempt),
     onProgress(count): void {
       deleted = count;
