@@ -69,6 +69,8 @@ export interface Failure {
    * passed the request's `deadline_stamp` (the latest stamp that the client allowed for the write).
    */
   readonly clock_stamp?: Stamp;
+  /** With `too_large`: the length of the values that a read has withheld because of its `answer_chars_max`. */
+  readonly withheld_chars?: number;
 }
 
 /** Whether the operation is certain not to take effect, now or later. */

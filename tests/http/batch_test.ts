@@ -220,6 +220,7 @@ Deno.test("A batch without memory for its gets waits, keeps the order of each ke
       headers: new Map([["host", "localhost"]]),
       body: encodeText(JSON.stringify(requests)),
       reservation: {
+        read: (ask, request) => ask(request),
         tryRaise: () => hasMemory,
         raise: () => {
           askedBeforeWait = http.requests.splice(0).map(({ op }) => op);

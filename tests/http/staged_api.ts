@@ -62,6 +62,8 @@ export class StagedApi {
       readonly isWhole?: boolean;
       readonly faults?: boolean;
       readonly loadHelp?: LoadHelp;
+      /** Answers requests in place of the staged replica. */
+      readonly ask?: (request: Request) => Promise<Result<Reply, Failure>>;
       /** What the other members answer; by default nobody answers. */
       readonly answerOf?: (member: string, request: Request) => Result<Reply, Failure>;
     } = {},
@@ -101,7 +103,7 @@ export class StagedApi {
       config: given,
       selfId: this.stage.id,
       loadHelp: options.loadHelp,
-      ask,
+      ask: options.ask ?? ask,
       askMember: (member, request) =>
         member === this.stage.id
           ? ask(request)

@@ -15,6 +15,8 @@ const FIRST_CHARS = 32 * 1024;
 
 /** Limits the total length of the answers to the gets of one batch, and reserves the memory for them. */
 export class BatchRoom {
+  /** The expected length of each answer in the next round. */
+  expectedChars = FIRST_CHARS;
   readonly #reservation: Reservation | undefined;
   #chars = 0;
   #isFull = false;
@@ -44,12 +46,15 @@ export class BatchRoom {
       this.#isFull = true;
       return "full";
     }
-    if (this.#reservation?.tryRaise(total) === false && !this.#isFull) {
-      this.#droppedChars = Math.max(this.#droppedChars, chars);
-      return "later";
-    }
+    if (this.#reservation?.tryRaise(total) === false && !this.#isFull) return this.postpone(chars);
     this.#chars = total;
     return "taken";
+  }
+
+  /** Records that the answer to a get was dropped, so that the get must run again after `wait`. */
+  postpone(chars: number): "later" {
+    this.#droppedChars = Math.max(this.#droppedChars, chars);
+    return "later";
   }
 
   /** Waits for all the memory that the batch may need, so that batches finish one by one and do not grow together. */
@@ -68,7 +73,7 @@ export class BatchRunner {
 
   /**
    * Runs the requests of one batch, and returns the answers in order. `keyOf`: the name of a request's key. `answer`
-   * returns undefined for a get that must run again because `BatchRoom.take` said `later`.
+   * returns undefined for a get that must run again because `BatchRoom` said `later`.
    */
   async run<Request>(
     requests: readonly Request[],
@@ -83,10 +88,10 @@ export class BatchRunner {
     const room = new BatchRoom(reservation);
     const answers: string[] = new Array(requests.length);
     const unanswered = [...requests.keys()];
-    let longest = hasOnlyWrites ? 1 : FIRST_CHARS;
+    if (hasOnlyWrites) room.expectedChars = 1;
     while (unanswered.length > 0) {
       await this.#turn();
-      const fitting = Math.floor(ROUND_CHARS_MAX / longest);
+      const fitting = Math.floor(ROUND_CHARS_MAX / room.expectedChars);
       const count = Math.max(1, Math.min(ROUND_COUNT_MAX, fitting, HTTP_BATCHED_MAX - this.#inFlightCount));
       const round = unanswered.splice(0, count);
       await this.#runRound(Map.groupBy(round, (index) => keyOf(requests[index]!)), async (index) => {
@@ -94,7 +99,7 @@ export class BatchRunner {
         if (text !== undefined) answers[index] = text;
         return text !== undefined;
       });
-      longest = Math.max(room.droppedChars, ...round.map((index) => answers[index]?.length ?? 0));
+      room.expectedChars = Math.max(room.droppedChars, ...round.map((index) => answers[index]?.length ?? 0));
       const postponed = round.filter((index) => answers[index] === undefined);
       unanswered.unshift(...postponed);
       if (postponed.length > 0) await room.wait();

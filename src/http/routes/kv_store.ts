@@ -20,7 +20,14 @@ import {
   VAL,
 } from "../pages/openapi_fields.ts";
 import { readResponses, responsesOf, responsesWith } from "../pages/openapi_responses.ts";
-import { type HttpRequest, type HttpResponse, jsonResponse } from "../server/exchange.ts";
+import {
+  askToRead,
+  errorResponse,
+  type HttpRequest,
+  type HttpResponse,
+  isWithheld,
+  jsonResponse,
+} from "../server/exchange.ts";
 import { type FieldRules, readFields } from "../server/fields.ts";
 import { conditionProblem, needsStrong } from "./condition.ts";
 import { CHANGE_REASONS, changeView, UPDATE_PATH } from "./members.ts";
@@ -68,7 +75,8 @@ export function kvStoreRoutes(backend: Backend): Route[] {
     const put = op === "put" ? { value: val } : {};
     const parsed = parseStrictRequest({ op, keyspace, key, level, session, ...put });
     if (!parsed.ok) return failureResponse(parsed.failure);
-    const result = await ask(parsed.value);
+    const result = await (op === "get" ? askToRead(ask, request) : ask)(parsed.value);
+    if (isWithheld(result)) return errorResponse(result.failure);
     if (!result.ok) return failureResponse(result.failure);
     const reply = result.value;
     if (reply.kind !== "written" && reply.kind !== "value") {

@@ -1,6 +1,9 @@
 /** HTTP requests and responses as plain values. @module */
+import type { Result } from "../../base/failure.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
+import type { Reply } from "../../protocol/reply.ts";
+import type { Request } from "../../protocol/request.ts";
 import type { TraceStep } from "../../protocol/trace.ts";
 import { stepText } from "../../view/steps.ts";
 
@@ -19,12 +22,17 @@ export interface HttpRequest {
   readonly from?: Sender;
   /** Aborted when the client has closed its side of the connection, or with `STOPPING` when the server stops. */
   readonly gone?: AbortSignal;
-  /** For a route that builds a large response in steps. Absent if the request has not come over a socket. */
+  /** For a route whose response may be large. Absent if the request has not come over a socket. */
   readonly reservation?: Reservation;
 }
 
+/** Sends a request to the replica. */
+export type Ask = (request: Request) => Promise<Result<Reply, Failure>>;
+
 /** The memory that is reserved for one response; see `response_memory.ts`. */
 export interface Reservation {
+  /** See `ResponseMemory.read`. By default, the answer is expected to be like the connection's last ones. */
+  read(ask: Ask, request: Request, expectedChars?: number): ReturnType<Ask>;
   /** Raises the reservation to `bytes`, if that is possible without waiting. */
   tryRaise(bytes: number): boolean;
   /** Waits until the reservation is raised to `bytes`. It is released instead if the connection closes. */
@@ -54,6 +62,8 @@ export interface HttpResponse {
   readonly stream?: HttpStream;
   /** Set if the request has written nothing, although its method allows that. It may then be run again. */
   readonly isReadOnly?: boolean;
+  /** Set if the replica has withheld values of this length. The response is not sent, and the request runs again. */
+  readonly withheldChars?: number;
 }
 
 /** A response body that is streamed in parts. */
@@ -65,6 +75,18 @@ export interface HttpStream {
 }
 
 const JSON_TYPE = "application/json";
+
+/** Wraps `ask` for a read. Requires: a failure with `withheld_chars` is answered with its `errorResponse`. */
+export function askToRead(ask: Ask, { reservation }: HttpRequest, expectedChars?: number): Ask {
+  return reservation === undefined ? ask : (request) => reservation.read(ask, request, expectedChars);
+}
+
+/** Whether a read must run again when there is memory for its values. */
+export function isWithheld(
+  result: Result<unknown, Failure>,
+): result is { readonly ok: false; readonly failure: Failure & { readonly withheld_chars: number } } {
+  return !result.ok && result.failure.withheld_chars !== undefined;
+}
 
 /** A JSON response. */
 export function jsonResponse(status: number, body: unknown): HttpResponse {
@@ -96,8 +118,9 @@ export function withStepTexts<T extends { readonly trace?: readonly TraceStep[] 
 
 /** Converts a failure to a response. `status` overrides the default HTTP status of the error code. */
 export function errorResponse(failure: Failure, status: number = ERRORS[failure.code].status): HttpResponse {
-  const { code, live, required } = failure;
+  const { code, live, required, withheld_chars: withheldChars } = failure;
   const response = jsonResponse(status, { error: errorBody(failure) });
+  if (withheldChars !== undefined) return { ...response, withheldChars };
   // Send `Retry-After` if a majority is alive, because an election then usually takes only a moment.
   const isElecting = code === "no_leader" && (live ?? 0) >= (required ?? 1);
   return isElecting ? { ...response, headers: { "Retry-After": "1" } } : response;

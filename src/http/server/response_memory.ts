@@ -3,11 +3,18 @@
  *
  * The size of a response is known only after the read. So a read first runs like any other, and small ones never wait.
  * If its result is large and does not fit, the result is dropped, and the read waits for memory and then runs again.
+ * Among many reads, an unexpectedly large result is dropped by the replica that has read it. Otherwise all those results
+ * would pile up there, on the link and here, before the first one had shown its size.
  * @module
  */
+import type { Request } from "../../protocol/request.ts";
+import type { Ask } from "./exchange.ts";
 
 /** A response of up to this size needs no reservation. It is passed to the socket in one write. */
 const SMALL_RESPONSE_BYTES = 64 * 1024;
+
+/** A read that starts while fewer than this many are running gets its result whatever the size. */
+const UNLIMITED_READS_MAX = 4;
 
 interface Waiter {
   readonly bytes: number;
@@ -22,9 +29,21 @@ export class ResponseMemory {
   #totalBytes = 0;
   /** In the order of arrival. */
   readonly #waiting = new Map<object, Waiter>();
+  #readCount = 0;
 
   constructor(bytesMax: () => number) {
     this.#bytesMax = bytesMax;
+  }
+
+  /** Sends a read, which may fail with `withheld_chars` if its values are large and over twice as long as expected. */
+  async read(ask: Ask, request: Request, expectedChars: number): ReturnType<Ask> {
+    const answer_chars_max = Math.max(SMALL_RESPONSE_BYTES, 2 * expectedChars);
+    const isLimited = ++this.#readCount > UNLIMITED_READS_MAX;
+    try {
+      return await ask(isLimited ? { ...request, answer_chars_max } as Request : request);
+    } finally {
+      this.#readCount--;
+    }
   }
 
   /** Raises a reservation to `bytes`. Returns false if that does not fit, or if others are waiting. */

@@ -20,6 +20,8 @@ export interface ReadRequest {
   readonly causal: CausalTokens;
   /** A recent write that the answer should include, or supersede; see `recent_writes.ts`. */
   readonly after?: Dot | undefined;
+  /** See `AnswerLimit`. */
+  readonly charsMax?: number | undefined;
 }
 
 /** A reply that waits until enough replicas store the versions in it (`read_repair = "blocking"`). */
