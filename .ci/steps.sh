@@ -1,5 +1,6 @@
 # What .ci/run and .ci/long share. They set LIMIT_S, the time after which a run that hangs is ended.
-# shellcheck shell=bash
+# Some variables are only for those two scripts.
+# shellcheck shell=bash disable=SC2034
 
 # Deno's own list of authorities, and the machine's: behind a TLS proxy only the latter knows the proxy.
 export DENO_TLS_CA_STORE=system,mozilla
@@ -36,7 +37,7 @@ mkdir -m 1777 "$TMPDIR"
 passed=0
 failed=0
 output=$scratch/output
-touch "$scratch/failures"
+touch "$scratch/failures" "$scratch/skipped"
 
 # Runs a command within what is left of the time; its output is shown and kept in $output.
 attempt() {
@@ -89,21 +90,42 @@ install_packages() (
   apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq -y "$@"
 )
 
-# Installs the programs that single tests ask for, each PROGRAM or PROGRAM:PACKAGE. Without them, most of those tests
-# say that they are ignored.
+# Whether a missing program is a failure. Only a contributor without root is excused, who cannot install it.
+needs_all_programs() {
+  [ "$(id -u)" = 0 ] || [ -n "${GITHUB_ACTIONS:-}" ]
+}
+
+# Installs the programs that steps and single tests ask for, each PROGRAM or PROGRAM:PACKAGE. Without them, most of those
+# tests say that they are ignored.
 provide() {
   local missing=() each
   for each in "$@"; do command -v "${each%:*}" >/dev/null || missing+=("${each#*:}"); done
-  if [ ${#missing[@]} -eq 0 ] || ! command -v apt-get >/dev/null; then return; fi
-  echo "== installing ${missing[*]}"
-  install_packages "${missing[@]}" >"$scratch/apt" 2>&1 ||
-    { tail -3 "$scratch/apt"; echo "could not install ${missing[*]}; going on without"; }
+  if [ ${#missing[@]} -eq 0 ]; then return; fi
+  if [ "$(id -u)" = 0 ]; then
+    echo "== installing ${missing[*]}"
+    if install_packages "${missing[@]}" >"$scratch/apt" 2>&1; then return; fi
+    tail -3 "$scratch/apt"
+  fi
+  if needs_all_programs; then
+    fail "installing programs" "this machine lacks ${missing[*]}"
+  else
+    echo "== only root can install ${missing[*]}; going on without"
+  fi
 }
 
-# Prints the failures and the counts, and fails if there are any.
+# A step that is skipped, with a note, if a contributor without root lacks its program.
+step_if_installed() {
+  if command -v "$2" >/dev/null || needs_all_programs; then
+    step "$@"
+  else
+    echo "== $1 SKIPPED: $2 is not installed" | tee -a "$scratch/skipped"
+  fi
+}
+
+# Prints the skipped steps, the failures and the counts, and fails if there are failures.
 finish() {
   echo "== done in $SECONDS s"
-  cat "$scratch/failures"
+  cat "$scratch/skipped" "$scratch/failures"
   echo "$passed passed, $failed failed"
   [ $failed -eq 0 ]
 }
