@@ -16,8 +16,9 @@ Deno.test("The bundle of the npm package ignores the configuration of the user's
 Deno.test("After deno install, messages name the installed command", async () => {
   await using cluster = await LocalCluster.create({ replicas: 2 });
   const bin = join(cluster.directory, "bin");
+  // The installed command looks for `deno` in PATH.
+  const env = { NO_COLOR: "1", PATH: [bin, dirname(Deno.execPath()), Deno.env.get("PATH")].join(delimiter) };
   const run = async (command: string, ...args: string[]): Promise<string> => {
-    const env = { NO_COLOR: "1", PATH: `${bin}${delimiter}${Deno.env.get("PATH")}` };
     const { stderr } = await new Deno.Command(command, { args, cwd: cluster.directory, env }).output();
     return new TextDecoder().decode(stderr);
   };
