@@ -1,9 +1,9 @@
 /** Writes saved results into the pages that show them. @module */
 import { attempt } from "../../src/base/attempt.ts";
 import { printError } from "../print.ts";
-import { table } from "../report/markdown_table.ts";
 import { operationName } from "./dialects.ts";
 import type { Machine } from "./machine.ts";
+import type { Row } from "./measurement.ts";
 import { PAGES } from "./paths.ts";
 import { headerLines, tableOf, tableReport } from "./report.ts";
 import { loadResults, type Results, type SavedTable, saveResults, type Table } from "./results.ts";
@@ -14,10 +14,10 @@ const SETUP_FIELDS = ["commit", "deno", "cpu", "cpuCount", "kernel"] as const;
 
 /** The texts that are derived from saved results. `setup` is the commit and the machine of `ycsb`. */
 const DERIVED = new Map([
-  ["summary", () => summaryLines().join("\n")],
-  ["medians", () => mediansText(loadResults<SavedTable>("latency"))],
-  ["fan-out", () => fanOutText(loadResults<SavedTable>("watches"))],
-  ["failover", () => failoverText(loadResults<SavedTable>("latency"))],
+  [
+    "speed",
+    () => speedText(loadResults("etcd"), loadResults<SavedTable>("ycsb"), loadResults<SavedTable>("latency")),
+  ],
   ["setup", () => setupLines().map((line) => `- ${line}`).join("\n")],
 ]);
 
@@ -59,62 +59,47 @@ export function publish(name: string, results: Results | SavedTable): void {
   for (const page of PAGES) Deno.writeTextFileSync(page, Deno.readTextFileSync(page).replace(BLOCK, renew));
 }
 
-/** The median latencies of `--latency`, as a sentence. */
-export function mediansText(latency: Table): string {
-  const [put, get] = ["put", "get"].map((op) => besidePeers(latency, `${op}, p50 / p99`));
-  return `At a light load, a strong keyspace's median put takes ${put},\nand its median get ${get}.`;
-}
-
-/** The delay of the slowest watcher in `--watches`, as a sentence. */
-export function fanOutText(watches: Table): string {
-  const count = parseInt(watches.remarks[0]!).toLocaleString("en-US");
-  const delay = besidePeers(watches, "one change reaches the slowest watcher, ms");
-  return `One change reaches the last of ${count} watches after ${delay}.`;
-}
-
-/** The median gaps of `--latency`, as sentences. */
-export function failoverText(latency: Table): string {
-  const [killed, frozen] = ["killed", "frozen"].map((fate) => besidePeers(latency, `gap, leader ${fate}`));
-  return `When the leader's process is killed, a strong keyspace's puts pause for ${killed}.\n` +
-    `When it freezes, as if its machine had died, they pause for ${frozen}.`;
-}
-
-/** The first figure of a row for a strong keyspace, and in brackets for the peers. */
-function besidePeers({ titles, rows }: Table, rowName: string): string {
-  const row = rows.find(([name]) => name === rowName)!;
-  const time = (store: string): string =>
-    `${parseFloat(row[titles.indexOf(store)]!).toLocaleString("en-US")} ms`;
-  const peers = ["etcd", "NATS"].filter((peer) => titles.includes(peer));
-  return `${time("strong")} (${peers.map((peer) => `${peer}: ${time(peer)}`).join(", ")})`;
-}
-
-function summaryLines(): string[] {
-  const cells = (
-    rate: number,
-    ratio: number,
-    peer: string,
-  ): string[] => [Math.round(rate).toLocaleString("en-US"), `${ratio.toFixed(2)} × ${peer}`];
-  const workload = (letter: string): string[] => {
-    const { titles, rows } = loadResults<SavedTable>("ycsb");
-    const row = rows.find(([name]) => name!.startsWith(letter))!;
-    return cells(parseFloat(row[1]!), parseFloat(row[titles.indexOf("× Redis")]!), "Redis");
-  };
-  const small = (name: string, op: string, clients: number, peer: string): string[] => {
-    const row = loadResults(name).rows.find(({ run }) =>
-      operationName(run) === op && run.clientCount === clients
-    )!;
-    return cells(row.ours.perSecond.median, row.ratio!.median, peer);
-  };
-  const { release, deno, cpuCount, cpu } = loadResults("etcd").machine;
+/** The README's sentences on speed, from the results of `--peer etcd`, `--ycsb` and `--latency`. */
+export function speedText(etcd: Results, ycsb: SavedTable, latency: SavedTable): string {
+  const setups = [etcd, ycsb, latency].map(({ machine }) =>
+    `quartet ${machine.release} on ${machine.cpuCount} cores (${machine.cpu})`
+  );
+  const put = (clientCount: number): Row =>
+    etcd.rows.find(({ run }) => operationName(run) === "put" && run.clientCount === clientCount)!;
+  const [many, one] = [put(64), put(1)];
+  const gets = (column: string): number => figureOf(ycsb, "C, only gets", column);
+  const pause = (fate: string, store: string): string =>
+    rounded(figureOf(latency, `gap, leader ${fate}`, store));
   return [
-    `These figures are from quartet ${release} on Deno ${deno}, with TLS off.`,
-    `Three servers and the client share ${cpuCount} cores (${cpu}); the rates depend heavily on the machine.`,
+    `We measured ${[...new Set(setups)].join(" and ")}, shared by three servers and the client, without TLS.`,
     "",
-    ...table(["load", "values", "calls in flight", "calls a second", "compared with"], [
-      ["linearizable gets", "128 B", "64", ...small("etcd", "get", 64, "etcd")],
-      ["linearizable puts", "128 B", "64", ...small("etcd", "put", 64, "etcd")],
-      ["linearizable puts", "128 B", "1", ...small("etcd", "put", 1, "etcd")],
-      ["quorums, half gets and half puts (YCSB A)", "1 kB", "64", ...workload("A")],
-    ]),
-  ];
+    `- With 64 calls in flight, a strong keyspace takes about ${
+      rounded(many.ours.perSecond.median)
+    } synced puts ` +
+    `a second (${many.run.valueBytes} bytes each), which is ${
+      rounded(many.ratio!.median)
+    } times etcd's rate, ` +
+    `but with one call in flight it reaches ${rounded(one.ratio!.median)} times etcd's.`,
+    `- With 64 calls in flight, an eventual keyspace answers about ${
+      rounded(gets("ops/s (min–max)"))
+    } quorum gets ` +
+    `a second (1 kB each), only ${
+      rounded(100 * gets("× Redis"))
+    } % of the rate of Redis, which reads one copy.`,
+    `- With default timeouts, strong puts pause for about ${
+      pause("killed", "strong")
+    } ms when the leader's process is ` +
+    `killed (etcd: ${pause("killed", "etcd")} ms), and for ${pause("frozen", "strong")} ms when it freezes ` +
+    `(etcd: ${pause("frozen", "etcd")} ms).`,
+  ].join("\n");
+}
+
+/** The first figure of a cell, which is the median if a range follows. */
+function figureOf({ titles, rows }: Table, rowName: string, column: string): number {
+  const row = rows.find(([name]) => name === rowName)!;
+  return parseFloat(row[titles.indexOf(column)]!);
+}
+
+function rounded(figure: number): string {
+  return figure.toLocaleString("en-US", { maximumSignificantDigits: 2 });
 }

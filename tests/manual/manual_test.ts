@@ -95,12 +95,10 @@ Deno.test("quartet help lists the topics, and prints the page of one", async () 
   assertStringIncludes(stderr, "did you mean guarantees?");
 });
 
-Deno.test("the README lists the pages in the sections and the order of the manual", () => {
-  const rows = Deno.readTextFileSync(join(ROOT, "README.md")).matchAll(/^\| (\w+) +\| (.*)/gm);
-  const listed = [...rows].flatMap(([, section, links]) =>
-    Array.from(links!.matchAll(/src\/manual\/(\w+)\.md/g), ([, name]) => `${section}: ${name}`)
-  );
-  assertEquals(listed, manualTopics().map(({ section, name }) => `${section}: ${name}`));
+Deno.test("the table of the README lists each page of the manual once", () => {
+  const rows = Deno.readTextFileSync(join(ROOT, "README.md")).match(/^\| .*/gm)!;
+  const listed = Array.from(rows.join().matchAll(/src\/manual\/(\w+)\.md/g), ([, name]) => name);
+  assertEquals(listed.sort(), names.toSorted());
 });
 
 Deno.test("Applications links to the sections that the messages of 0.10.0 expect there", () => {

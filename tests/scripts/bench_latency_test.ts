@@ -1,7 +1,6 @@
 /** Tests of `deno task bench --latency`. @module */
-import { assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
+import { assertEquals, assertThrows } from "@std/assert";
 import { healthyRows } from "../../scripts/bench/latency.ts";
-import { failoverText, mediansText } from "../../scripts/bench/pages.ts";
 import { startStealMeter } from "../../scripts/bench/steal.ts";
 import { parseNatsVersion } from "../../scripts/bench/stores.ts";
 import { UsageError } from "../../src/cli/text/arguments.ts";
@@ -16,32 +15,6 @@ Deno.test("One bad round of three shows in the latencies and in the failed calls
     ["CPU time stolen during these calls, %", "4.0", "–"],
     ["watch at a follower, p50 / max", "3.0 / 200.0", "3.0 / 3.0"],
   ]);
-});
-
-Deno.test("The sentences on failover have the median gap of each store", () => {
-  const [killed, frozen] = failoverText({
-    remarks: [],
-    titles: ["times in ms", "NATS", "strong", "etcd"],
-    rows: [
-      ["gap, leader frozen", "6 (5–7)", "4 (3–5)", "5 (4–6)"],
-      ["gap, leader killed", "3000 (2–4000)", "1 (0–2)", "2 (1–3)"],
-    ],
-  }).split("\n");
-  assertStringIncludes(killed!, "1 ms (etcd: 2 ms, NATS: 3,000 ms)");
-  assertStringIncludes(frozen!, "4 ms (etcd: 5 ms, NATS: 6 ms)");
-});
-
-Deno.test("The sentence on latency has the median put and get of each store", () => {
-  const [put, get] = mediansText({
-    remarks: [],
-    titles: ["times in ms", "NATS", "strong", "etcd"],
-    rows: [
-      ["get, p50 / p99", "0.6 / 7.0", "0.4 / 8.0", "0.5 / 9.0"],
-      ["put, p50 / p99", "3.5 / 70.0", "1.5 / 80.0", "2.5 / 90.0"],
-    ],
-  }).split("\n");
-  assertStringIncludes(put!, "put takes 1.5 ms (etcd: 2.5 ms, NATS: 3.5 ms)");
-  assertStringIncludes(get!, "get 0.4 ms (etcd: 0.5 ms, NATS: 0.6 ms)");
 });
 
 Deno.test("The stolen share covers only the measurement, and is unknown if the system reports none", () => {

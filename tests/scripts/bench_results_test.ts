@@ -1,13 +1,19 @@
 /** Tests of saved results and reports in `scripts/bench/`. @module */
-import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertStringIncludes, assertThrows } from "@std/assert";
 import { join } from "@std/path";
 import type { Machine } from "../../scripts/bench/machine.ts";
 import type { Measured, Row } from "../../scripts/bench/measurement.ts";
 import { parseBenchOptions } from "../../scripts/bench/options.ts";
-import { markdownOf, pageText } from "../../scripts/bench/pages.ts";
+import { markdownOf, pageText, speedText } from "../../scripts/bench/pages.ts";
 import { PAGES } from "../../scripts/bench/paths.ts";
 import { resultLines } from "../../scripts/bench/report.ts";
-import { loadResults, type Results, resultsOf, saveResults } from "../../scripts/bench/results.ts";
+import {
+  loadResults,
+  type Results,
+  resultsOf,
+  savedTableOf,
+  saveResults,
+} from "../../scripts/bench/results.ts";
 import { UsageError } from "../../src/cli/text/arguments.ts";
 
 const MACHINE: Machine = {
@@ -105,6 +111,34 @@ Deno.test("Results are saved by name", async () => {
   } finally {
     await Deno.remove(directory, { recursive: true });
   }
+});
+
+Deno.test("The sentences on speed have rounded medians, and name each release that was measured", () => {
+  const putsOf = (clientCount: number, perSecond: number): Row => ({
+    ...resultsAt(perSecond, 1000).rows[0]!,
+    run: { op: "put", level: undefined, clientCount, valueBytes: 128 },
+  });
+  const machine = { ...MACHINE, release: "2.0.0" };
+  const etcd = { ...resultsAt(1, 1), machine, rows: [putsOf(1, 876), putsOf(64, 12_345)] };
+  const ycsb = savedTableOf(machine, "source", {
+    remarks: [],
+    titles: ["workload", "× Redis", "ops/s (min–max)"],
+    rows: [["A, half puts", "9 (9–9)", "9 (9–9)"], ["C, only gets", "0.57 (0.1–0.9)", "45678 (1–99999)"]],
+  });
+  const latency = savedTableOf({ ...MACHINE, release: "1.0.0" }, "source", {
+    remarks: [],
+    titles: ["times in ms", "etcd", "strong"],
+    rows: [["gap, leader frozen", "4444 (1–5000)", "333 (1–400)"], [
+      "gap, leader killed",
+      "22 (1–30)",
+      "1 (0–2)",
+    ]],
+  });
+  const [setup, , puts, gets, failover] = speedText(etcd, ycsb, latency).split("\n");
+  assertMatch(setup!, /^We measured quartet 2\.0\.0 on 2 cores \(a processor\) and quartet 1\.0\.0 on /);
+  assertMatch(puts!, / 12,000 synced puts .* 12 times .* 0\.88 times /);
+  assertMatch(gets!, / 46,000 quorum gets .* 57 % /);
+  assertMatch(failover!, / 1 ms .* killed \(etcd: 22 ms\).* 330 ms .* freezes \(etcd: 4,400 ms\)/);
 });
 
 Deno.test("The pages contain the saved results", () => {

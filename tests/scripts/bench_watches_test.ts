@@ -1,7 +1,6 @@
 /** Tests of `deno task bench --watches`. @module */
 import { assert, assertEquals } from "@std/assert";
 import { Bystander } from "../../scripts/bench/library/watch_probes.ts";
-import { fanOutText } from "../../scripts/bench/pages.ts";
 import { watchRows, type WatchSample } from "../../scripts/bench/watches.ts";
 
 Deno.test("One bad round of three shows in the ranges and in the changes of leader", () => {
@@ -26,18 +25,6 @@ Deno.test("One bad round of three shows in the ranges and in the changes of lead
     ["50 (50–50)", "50 (50–50)"],
     ["60 (60–60)", "60 (60–60)"],
   ]);
-});
-
-Deno.test("The sentence on watches has their number, and the median delay of the slowest one", () => {
-  const text = fanOutText({
-    remarks: ["2000 watches, values of 128 bytes"],
-    titles: ["median (min–max)", "etcd", "strong"],
-    rows: [
-      ["one change reaches the median watcher, ms", "5 (4–6)", "7 (6–8)"],
-      ["one change reaches the slowest watcher, ms", "50 (40–60)", "70 (60–80)"],
-    ],
-  });
-  assertEquals(text, "One change reaches the last of 2,000 watches after 70 ms (etcd: 50 ms).");
 });
 
 Deno.test("A bystander's wait includes failed gets, also if the run ends before the answer", async () => {

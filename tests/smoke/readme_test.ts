@@ -7,7 +7,7 @@ import { dirname, join } from "@std/path";
 import deno from "../../deno.json" with { type: "json" };
 import { DENO_VERSION } from "../../scripts/package/find_deno.ts";
 import { ROOT } from "../../scripts/repository.ts";
-import { hasProgram, unless, WHY_NOT_LINUX, whyNoProgram } from "../harness/abilities.ts";
+import { requiredInCi, unless, WHY_NOT_LINUX, whyNoProgram } from "../harness/abilities.ts";
 import { consoleExamplesOf, type Example, patternOf, spaced } from "../harness/examples.ts";
 import { binaryUnderTest } from "../harness/processes.ts";
 import { opensConsole, type Outcome, Shell } from "../harness/typing.ts";
@@ -75,6 +75,10 @@ class Clone implements AsyncDisposable {
     return Deno.readTextFile(join(this.#directory, path));
   }
 
+  save(path: string, text: string): Promise<void> {
+    return Deno.writeTextFile(join(this.#directory, path), text.replaceAll("127.0.0.1", this.#host));
+  }
+
   /** Runs a command. Returns its exit code, and its output on both streams in the form of the page. */
   async run(example: Example): Promise<Outcome> {
     const here = { ...example, command: example.command.replaceAll("127.0.0.1", this.#host) };
@@ -119,28 +123,25 @@ async function outputOf(command: string, args: string[]): Promise<string> {
   return new TextDecoder().decode(stdout);
 }
 
-/** Masks what differs between runs: times, versions, the release, and which replicas were the fastest. */
-function masked(output: string): string {
-  return output
-    .replaceAll(/\d\d:\d\d:\d\d\.\d{3}/g, "TIME")
-    .replaceAll(/[\d.]+ (ms|s)\b/g, "DURATION")
-    .replaceAll(/\b\d{16}\b/g, "VERSION")
-    .replace(/^quartet [\d.]+,/, "quartet RELEASE,")
-    .replaceAll(/acked( r\d){3}( \(QUORUM of 4\) owed r\d| r\d \(QUORUM of 4\))/g, "acked QUORUM");
-}
-
 /** Runs the command in the clone: it must exit with 0 and print what the page shows. Returns the output. */
 async function check(clone: Clone, path: string, example: Example): Promise<string> {
   const { line, command, expected } = example;
   const { code, printed } = await clone.run(example);
   const where = `${path}:${line}: $ ${command}`;
-  if (expected !== undefined) {
-    const isExact = !expected.join().includes("…");
-    if (isExact) assertEquals(masked(printed), masked(spaced([...expected, ""].join("\n"))), where);
-    else assertMatch(printed, patternOf(expected), `${where} prints\n${printed}`);
-  }
+  if (expected !== undefined) assertMatch(printed, patternOf(expected), `${where} prints\n${printed}`);
   assertEquals(code, 0, `${where} ends with exit code ${code}\n${printed}`);
   return printed;
+}
+
+/** Saves the README's program in a language, and runs it as its first line says. It must print its last comment. */
+async function checkProgram(clone: Clone, language: string): Promise<void> {
+  const page = await clone.page("README.md");
+  const program = new RegExp("^```" + language + "\n([^]*?)^```$", "m").exec(page)![1]!;
+  const [, file, command] = /^\S+ (\S+): (.*)/.exec(program)!;
+  const [, printed] = /(?:log|print)\(.* (?:\/\/|#) (.*)/.exec(program)!;
+  await clone.save(file!, program);
+  const { line } = blocksOf(page, language)[0]![0]!;
+  await check(clone, "README.md", { line, command: command!, expected: [printed!] });
 }
 
 const WHY_NOT = binaryUnderTest() === undefined
@@ -149,27 +150,27 @@ const WHY_NOT = binaryUnderTest() === undefined
 
 Deno.test({
   ...unless(WHY_NOT, "Every command of README.md works in a fresh clone"),
-  async fn(): Promise<void> {
+  async fn(t): Promise<void> {
     await using clone = await Clone.make();
     const path = "README.md";
     const page = await clone.page(path);
-    const [start, test, compile, ...requests] = blocksOf(page, "sh").flat();
-    assertStringIncludes(await check(clone, path, start!), "4 replicas ready");
-    for (const example of consoleExamplesOf(page)) await check(clone, path, example);
-    const [stop] = [...page.matchAll(/`(deno task cluster stop)`/g)]
-      .map(([, command]) => ({ line: 0, command: command! }));
-    // This command would run this test again.
-    assertEquals(test!.command, "deno task test");
-    assertMatch(deno.tasks.test.command, /^deno run -A scripts\/\w+\.ts$/);
-    // This command needs a download.
-    assertEquals(compile!.command, "deno task compile");
-    assertStringIncludes(deno.tasks.compile.command, "scripts/compile.ts");
+    const [firstScreen, ...others] = blocksOf(page, "sh");
+    const outputs = [];
+    for (const example of firstScreen!) outputs.push(await check(clone, path, example));
+    assertStringIncludes(outputs[0]!, "4 replicas ready");
+    assertMatch(outputs.at(-1)!, /^hello\n/);
     assertStringIncludes(page, `\`npx -y deno@${DENO_VERSION}\` in place of \`deno\``);
-    for (const example of requests) {
-      if (example.command.includes("| nc ") && !await hasProgram("nc")) continue;
-      assertStringIncludes(await check(clone, path, example), '"coordinator":', example.command);
-    }
-    await check(clone, path, stop!);
+    // This command would run this test again.
+    assertEquals(others.flat().map(({ command }) => command), ["deno task test"]);
+    assertMatch(deno.tasks.test.command, /^deno run -A scripts\/\w+\.ts$/);
+
+    await t.step("the JavaScript program", () => checkProgram(clone, "ts"));
+    await t.step({
+      ...requiredInCi(await whyNoProgram("python3"), "the Python program"),
+      fn: () => checkProgram(clone, "python"),
+    });
+    const [stop] = /(?<=`)deno task cluster stop(?=`)/.exec(page)!;
+    await check(clone, path, { line: 0, command: stop });
   },
 });
 
