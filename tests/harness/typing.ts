@@ -86,7 +86,7 @@ export async function typeExamples(examples: readonly Example[]): Promise<void> 
     machine.namespace,
   ]);
   const binary = binaryUnderTest();
-  const alias = /^alias .*/m.exec(manualPage("course")!)![0];
+  const alias = /^alias .*/m.exec(manualPage("tour")!)![0];
   try {
     await shell.run({ command: binary ? `alias quartet="'${binary}'"` : `cd '${ROOT}' && ${alias} && cd -` });
     for (const example of examples) {

@@ -34,7 +34,7 @@ Deno.test(unless(WHY_NOT, "Every experiment of the manual prints what the page s
 
 Deno.test(
   unless(
-    WHY_NOT ?? await whyNoProgram("script", "bash"),
+    WHY_NOT ?? await whyNoProgram("script", "bash", "curl"),
     "The tour works in an empty directory",
   ),
   async () => {
