@@ -7,6 +7,7 @@ import { parseArgs } from "@std/cli/parse-args";
 import { buildText, QUARTET_VERSION } from "../base/quartet_version.ts";
 import { runningCommit } from "../host/commit.ts";
 import pythonClient from "../python/quartet.py" with { type: "text" };
+import alerts from "../manual/files/alerts.yml" with { type: "text" };
 import service from "../manual/files/quartet@.service" with { type: "text" };
 import sshScript from "../manual/files/start_over_ssh" with { type: "text" };
 import { manualText, manualTopics } from "../manual/manual.ts";
@@ -27,6 +28,7 @@ import { findVerb } from "./verb_table.ts";
 const FILES: ReadonlyMap<string, string> = new Map([
   ["start_over_ssh", sshScript],
   ["quartet@.service", service],
+  ["alerts.yml", alerts],
   ["quartet.py", pythonClient],
   ["notices", BUNDLED_NOTICES],
 ]);
@@ -63,6 +65,7 @@ export function topPage(topics = topicsWithTitles()): string {
     ENVIRONMENT_ROW,
     ["quartet help start_over_ssh", "a script that starts replicas over ssh"],
     ["quartet help quartet@.service", "a service file for systemd"],
+    ["quartet help alerts.yml", "alert rules for Prometheus"],
     ["quartet help quartet.py", "a client for Python"],
     ["quartet help notices", "the licences of quartet and its libraries"],
   ]);

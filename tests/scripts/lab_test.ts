@@ -186,9 +186,9 @@ Deno.test({
 });
 
 Deno.test({
-  ...unless(WHY_NO_LINKS, "quartet help prints the ssh script and the unit as they are"),
+  ...unless(WHY_NO_LINKS, "quartet help prints the ssh script, the unit and the alert rules as they are"),
   fn: async () => {
-    for (const name of ["start_over_ssh", "quartet@.service"]) {
+    for (const name of ["start_over_ssh", "quartet@.service", "alerts.yml"]) {
       const stdout = await Deno.readTextFile(join(LAB, name));
       assertEquals(await runQuartet(["help", name]), { code: 0, stdout, stderr: "" });
     }

@@ -172,7 +172,7 @@ Deno.test("No page joins the steps of a numbered list into one paragraph", async
 
 Deno.test("The manual explains every alert rule", async () => {
   const alertsIn = async (path: string): Promise<unknown> => (await pageOf(path)).match(/\bQuartet[A-Z]\w+/g);
-  assertEquals(await alertsIn("src/manual/monitoring.md"), await alertsIn("scripts/lab/alerts.yml"));
+  assertEquals(await alertsIn("src/manual/monitoring.md"), await alertsIn("src/manual/files/alerts.yml"));
 });
 
 Deno.test("No page, message or script uses curl --json, which the curl 7.81 of Ubuntu 22.04 lacks", async () => {

@@ -1,9 +1,13 @@
 /** The verdict on real replicas, in `status` and in the metrics, and the files for Prometheus. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { join } from "@std/path";
+import { manualPage } from "../../../src/manual/manual.ts";
 import { unless, whyNoProgram } from "../../harness/abilities.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, runCommand } from "../../harness/processes.ts";
 import { PATIENT_PEERS } from "../../harness/cluster_file.ts";
+
+const ALERTS = new URL("../../../src/manual/files/alerts.yml", import.meta.url);
 
 const OPTIONS = { inProcess: true, replicas: 3, http: true, top: { faults: true }, settings: PATIENT_PEERS };
 
@@ -21,7 +25,7 @@ clusterTest(
         return checked.code === code && checked.stdout.includes(text) && checked.stdout;
       }, { withinMs: 40_000, what: `status says ${text}` });
     await until("healthy: 3 of 3", 0);
-    const rules = await Deno.readTextFile(new URL("../../../scripts/lab/alerts.yml", import.meta.url));
+    const rules = await Deno.readTextFile(ALERTS);
     const metrics = await metricsOf(0);
     // This cluster has no certificates.
     for (const [name] of rules.matchAll(/\bquartet_(?!certificate_)\w+/g)) {
@@ -50,13 +54,22 @@ clusterTest(
 );
 
 Deno.test(
-  unless(await whyNoProgram("promtool"), "health: promtool accepts the job and the alert rules"),
+  unless(await whyNoProgram("promtool"), "health: promtool accepts the manual's job and the alert rules"),
   async () => {
-    const { code, stdout, stderr } = await runCommand("promtool", [
-      "check",
-      "config",
-      "scripts/lab/prometheus.yml",
-    ]);
-    assertEquals(code, 0, stdout + stderr);
+    const [, job] = manualPage("monitoring")!.match(/^```yaml\n([^]*?)^```$/m)!;
+    const directory = await Deno.makeTempDir();
+    try {
+      const config = join(directory, "prometheus.yml");
+      await Deno.writeTextFile(config, job!);
+      await Deno.copyFile(ALERTS, join(directory, "alerts.yml"));
+      // promtool checks only that these files exist.
+      for (const name of ["quartet.pem", "quartet.token"]) {
+        await Deno.writeTextFile(join(directory, name), "");
+      }
+      const { code, stdout, stderr } = await runCommand("promtool", ["check", "config", config]);
+      assertEquals(code, 0, stdout + stderr);
+    } finally {
+      await Deno.remove(directory, { recursive: true });
+    }
   },
 );

@@ -16,6 +16,7 @@ const NOT_RUN = {
   "docker build": "image_test.ts builds the image with buildah",
   "docker run": "it needs a container engine",
   "kubectl": "it needs Kubernetes; keeping_test.ts has the wait on which it relies",
+  "scrape_configs": "health_test.ts checks it with promtool",
   'id = "r2"': "founder_test.ts adds such a table",
 };
 
@@ -104,6 +105,9 @@ async function operate(site: Site): Promise<void> {
 async function secure(site: Site): Promise<void> {
   await site.run("tls preferred", "tls required");
   assertStringIncludes(await site.run("TOKEN=", "client certificate", "--cacert"), '"r1"');
+  await site.run("help alerts.yml", "quartet.token)");
+  const scrape = 'curl --cacert quartet.pem -H "Authorization: Bearer $(cat quartet.token)"';
+  assertStringIncludes(await site.shell(`${scrape} https://10.0.0.2:8411/metrics`), "\nquartet_health ");
   site.write("shop.js", example("await connect("));
   site.write("token", await site.run("token create shop"));
   await site.shell(`QUARTET_TOKEN=$(cat token) '${Deno.execPath()}' run -A -c '${ROOT}/deno.json' shop.js`);
