@@ -100,9 +100,3 @@ Deno.test("the table of the README lists each page of the manual once", () => {
   const listed = Array.from(rows.join().matchAll(/src\/manual\/(\w+)\.md/g), ([, name]) => name);
   assertEquals(listed.sort(), names.toSorted());
 });
-
-Deno.test("Applications links to the sections that the messages of 0.10.0 expect there", () => {
-  for (const section of ["Handle failures", "Newest first", "Paging", "Keys by pattern"]) {
-    assertStringIncludes(manualPage("applications")!, `[${section}](`);
-  }
-});

@@ -145,7 +145,7 @@ async function checkProgram(clone: Clone, language: string): Promise<void> {
 }
 
 const WHY_NOT = binaryUnderTest() === undefined
-  ? WHY_NOT_LINUX ?? await whyNoProgram("script", "bash")
+  ? WHY_NOT_LINUX ?? await whyNoProgram("script", "bash", "curl")
   : "the page is about the sources";
 
 Deno.test({
