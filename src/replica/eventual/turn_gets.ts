@@ -7,7 +7,7 @@
 import { mark } from "../../base/mark.ts";
 import { isMoving } from "../../config/keyspace.ts";
 import { requiredCount } from "../../protocol/level.ts";
-import { PUT_MANY_MAX } from "../../protocol/limits.ts";
+import { PUT_MANY_MAX, SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
 import type { Core } from "../core/core.ts";
 import type { Leaves } from "../merkle/leaves.ts";
 import { WITHOUT_TOKENS } from "../sessions/tokens.ts";
@@ -51,9 +51,15 @@ export class TurnGets {
     const { reads } = this.#options;
     for (const group of this.#groups.splice(0)) {
       reads.addLoad(-group.length, 0);
-      if (group.length === 1) reads.start(group[0]!);
-      else this.#join(group);
+      // Join even a lone get if its value is large, so that the peers compare a digest instead of sending the value.
+      if (group.length > 1 || this.#isLarge(group[0]!)) this.#join(group);
+      else reads.start(group[0]!);
     }
+  }
+
+  #isLarge({ keyspace, key }: ReadRequest): boolean {
+    const record = this.#options.core.store.get(keyspace.storeKey(key));
+    return record !== undefined && record.length > SMALL_VALUE_BYTES;
   }
 
   #mayJoin({ keyspace, key, level, trace, causal, after }: ReadRequest): boolean {
@@ -92,8 +98,9 @@ export class TurnGets {
       },
     });
     group.forEach((request, at) => {
-      if (joined.has(request.key)) repeats.add(at);
-      if (!joined.add(at, request.key)) reads.start(request);
+      const isRepeat = joined.has(request.key);
+      if (!joined.add(at, request.key, request.charsMax)) reads.start(request);
+      else if (isRepeat) repeats.add(at);
     });
     reads.addLoad(repeats.size, 0);
     joined.send();

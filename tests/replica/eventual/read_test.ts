@@ -363,19 +363,21 @@ Deno.test("The bytes of large local copies that wait for other replicas are limi
   const mebibyte = 1024 * 1024;
   stage.plant(7, [{ ...OLD, value: "x".repeat(mebibyte) }]);
   stage.plant(8, [OLD]);
+  // With a session, the get is not joined with others.
+  const getLarge = (): number => getInSession(stage, "TWO", "");
   // A record is slightly larger than its value.
   const count = READ_BYTES_IN_FLIGHT_MAX / mebibyte - 1;
-  const gets = Array.from({ length: count }, () => stage.get(7, "TWO"));
+  const gets = Array.from({ length: count }, () => getLarge());
   const rounds = stage.takeSent("read").filter(({ to }) => to === "r2").map(({ message }) => message.round);
   assertEquals(rounds.length, count);
-  const refused = stage.get(7, "TWO");
+  const refused = getLarge();
   assertEquals(stage.outcome(refused), "overloaded definite");
   assertEquals(asked(stage).to, [], "no other replica was asked");
   assertEquals(stage.outcome(stage.get(8, "TWO")), "waiting");
   stage.takeAll();
   for (const round of rounds) for (const from of ["r2", "r3", "r4"]) answer(stage, from, round, []);
   assert(gets.every((get) => stage.outcome(get).startsWith("value")));
-  assertEquals(stage.outcome(stage.get(7, "TWO")), "waiting", "there is room again");
+  assertEquals(stage.outcome(getLarge()), "waiting", "there is room again");
 });
 
 Deno.test("A get that fails because a replica refused names the replica and the reason", () => {

@@ -1,7 +1,12 @@
 /** Tests of `src/replica/eventual/turn_gets.ts`. @module */
 import { assertEquals } from "@std/assert";
 import type { Level } from "../../../src/protocol/level.ts";
-import { PUT_MANY_MAX, REQUESTS_IN_FLIGHT_MAX, SMALL_VALUE_BYTES } from "../../../src/protocol/limits.ts";
+import {
+  PUT_MANY_MAX,
+  READ_BYTES_IN_FLIGHT_MAX,
+  REQUESTS_IN_FLIGHT_MAX,
+  SMALL_VALUE_BYTES,
+} from "../../../src/protocol/limits.ts";
 import type { Request } from "../../../src/protocol/request.ts";
 import { ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 
@@ -32,20 +37,54 @@ function asked(stage: ReplicaStage): string[] {
 
 Deno.test("The gets of a turn share a message if they have one level, and need nothing of their own", () => {
   const stage = sampledStage();
-  stage.plant(9, [version(1, "x".repeat(SMALL_VALUE_BYTES))]);
   const alone: Request[] = [
     get(3, "ALL"),
     { ...get(4), trace: true },
     { ...get(5), session: "" },
     { ...get(6), after_stamp: 1 },
-    get(9),
   ];
   stage.requestTogether([get(1), ...alone, get(2), get(1)]);
-  assertEquals(asked(stage).sort(), ["read 3", "read 4", "read 5", "read 6", "read 9", "read_many 1,2"]);
+  assertEquals(asked(stage).sort(), ["read 3", "read 4", "read 5", "read 6", "read_many 1,2"]);
   stage.request(get(1));
   assertEquals(asked(stage), ["read 1"]);
   stage.requestTogether(Array.from({ length: PUT_MANY_MAX + 2 }, (_, key) => get(key + 10)));
   assertEquals(asked(stage).map((text) => text.split(",").length), [PUT_MANY_MAX, 2]);
+});
+
+Deno.test("A get of a large value sends a digest, even alone, unless the value must be withheld", () => {
+  const stage = sampledStage();
+  stage.plant(9, [version(1, "x".repeat(SMALL_VALUE_BYTES))]);
+  stage.request(get(9));
+  assertEquals(asked(stage), ["read_many 9"]);
+  const limited = { ...get(9), answer_chars_max: SMALL_VALUE_BYTES };
+  const ids = stage.requestTogether([limited, get(1), get(9), limited]);
+  assertEquals(asked(stage), ["read_many 1,9"]);
+  assertEquals(ids.map((id) => stage.outcome(id) === "waiting"), [false, true, true, false]);
+});
+
+Deno.test("Each joined get of a large value counts towards the bytes in flight until all copies have arrived", () => {
+  const stage = sampledStage();
+  const mebibyte = 1024 * 1024;
+  const versions = [version(1, "x".repeat(mebibyte))];
+  stage.plant(9, versions);
+  // A record is slightly larger than its value, so the last get does not fit.
+  const requests = Array.from({ length: READ_BYTES_IN_FLIGHT_MAX / mebibyte }, () => get(9));
+  for (let pass = 0; pass < 2; pass++) {
+    const outcomes = stage.requestTogether(requests).slice(-2).map((id) => stage.outcome(id));
+    assertEquals(outcomes, ["waiting", "overloaded definite"]);
+    for (const { to, message: { round } } of stage.takeSent("read_many")) {
+      stage.deliver(to, { type: "answer_many", round, copies: [false] });
+    }
+    assertEquals(stage.outcome(stage.request(get(9))), "overloaded definite");
+    const [second, third] = stage.takeSent("read");
+    stage.deliver(second!.to, { type: "answer", round: second!.message.round, versions });
+    stage.deliver(third!.to, {
+      type: "refused",
+      round: third!.message.round,
+      code: "unavailable",
+      message: "no",
+    });
+  }
 });
 
 for (const read_repair of ["background", "blocking"]) {
