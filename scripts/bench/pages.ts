@@ -78,8 +78,8 @@ export function speedText(etcd: Results, ycsb: SavedTable, latency: SavedTable):
     } synced puts ` +
     `a second (${many.run.valueBytes} bytes each), which is ${
       rounded(many.ratio!.median)
-    } times etcd's rate, ` +
-    `but with one call in flight it reaches ${rounded(one.ratio!.median)} times etcd's.`,
+    } times etcd's rate; ` +
+    `with one call in flight, the factor is ${rounded(one.ratio!.median)}.`,
     `- With 64 calls in flight, an eventual keyspace answers about ${
       rounded(gets("ops/s (min–max)"))
     } quorum gets ` +

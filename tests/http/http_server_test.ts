@@ -301,6 +301,26 @@ Deno.test("Memory for clients is limited: the connection that uses the most is c
   for (const client of flood) client[Symbol.dispose]();
 });
 
+Deno.test("A response that its client leaves unread does not hold up the next large one", async () => {
+  using clock = new SweepClock();
+  // The response is larger than the kernel's buffers, and takes all the memory for large responses.
+  const body = "x".repeat(12 * 1024 * 1024);
+  await using echo = await EchoServer.start({
+    repeat: clock.repeat,
+    memoryLimitBytes: () => 16 * body.length,
+    answer: ({ path }) =>
+      Promise.resolve({ status: 200, body: path === "/a" ? body : body.slice(0, 100_000) }),
+    timeouts: { stallMs: 3_600_000 },
+  });
+  using unread = await echo.open();
+  await unread.send(GET);
+  await echo.until(() => echo.server.heldBytes > 0, "the response waits for its client");
+  using next = await echo.open();
+  await next.send(GET.replace("/a", "/b"));
+  clock.advance(2000);
+  assertEquals((await next.answer()).body.length, 100_000);
+});
+
 Deno.test("In a burst past the connection limit, a request that loses its place gets 503", async () => {
   using clock = new SweepClock();
   await using echo = await EchoServer.start({ connectionsMax: 1, repeat: clock.repeat });

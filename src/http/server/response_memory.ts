@@ -16,6 +16,12 @@ const SMALL_RESPONSE_BYTES = 64 * 1024;
 /** A read that starts while fewer than this many are running gets its result whatever the size. */
 const UNLIMITED_READS_MAX = 4;
 
+/**
+ * The limit allows for the garbage of building a response, which is several times its size. A response that only waits
+ * for its client has no such garbage, and so counts with this part of its size.
+ */
+const UNREAD_PART = 1 / 4;
+
 interface Waiter {
   readonly bytes: number;
   resolve(outcome: "reserved" | "released"): void;
@@ -67,6 +73,14 @@ export class ResponseMemory {
     if (bytes <= SMALL_RESPONSE_BYTES && !this.#reserved.has(owner)) return;
     this.#record(owner, bytes);
     this.#admit();
+  }
+
+  /**
+   * Lowers the reservation of a response whose client is slow. Otherwise a few such clients would hold up all large
+   * responses, and a client that reads the heads of all its responses before any body would wait for itself.
+   */
+  onSlowReader(owner: object, unsentBytes: number): void {
+    this.set(owner, Math.ceil(UNREAD_PART * unsentBytes));
   }
 
   /** Ends a reservation, and the wait for one. */
