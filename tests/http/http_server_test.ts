@@ -309,7 +309,11 @@ Deno.test("A response that its client leaves unread does not hold up the next la
     repeat: clock.repeat,
     memoryLimitBytes: () => 16 * body.length,
     answer: ({ path }) =>
-      Promise.resolve({ status: 200, body: path === "/a" ? body : body.slice(0, 100_000) }),
+      Promise.resolve({
+        status: 200,
+        type: "text/plain",
+        body: path === "/a" ? body : body.slice(0, 100_000),
+      }),
     timeouts: { stallMs: 3_600_000 },
   });
   using unread = await echo.open();
