@@ -36,6 +36,8 @@ export interface StartedProcess {
   /** The stored vote on the configuration; undefined to leave those votes unchecked. */
   readonly vote: VoterState<Agreed> | undefined;
   readonly isOldCopy: boolean;
+  /** Whether the start has `--restore` or `--accept-loss`. */
+  readonly isRecovery: boolean;
   /** Whether a simulated operator runs the replica. It may put back a copy that no live peer can recognize as old. */
   readonly isOperated: boolean;
   readonly report: Report;
@@ -54,11 +56,13 @@ export class ConsensusWatch {
   readonly #groups = new Map<string, GroupFacts>();
   /** The replicas whose directories were put back from old copies. */
   readonly #oldCopies = new Set<ReplicaId>();
+  #hasRecovered = false;
 
   /** Reads the groups in the store of a new process. Throws if the store is damaged, as the replica's own read would. */
   onStart(started: StartedProcess): ProcessWatch {
     const { id, store, vote, isOldCopy, isOperated, report } = started;
     if (isOldCopy) this.#oldCopies.add(id);
+    this.#hasRecovered ||= isOldCopy || started.isRecovery;
     for (const disk of this.#disks.get(id)?.values() ?? []) disk.clear();
     for (const { key, value } of entriesOf(store, GROUP_KEYS)) this.#put(id, { key, value });
     const voter = vote && new VoterWatch(vote, report);
@@ -118,9 +122,9 @@ export class ConsensusWatch {
   /** Checks a replica that has given up its state, which had the entries up to `index`, for a snapshot or a move. */
   #checkGivenUp({ id, config, report }: StartedProcess, name: string, index: number): void {
     const keyspace = keyspacesOf(config).get(name);
-    // Leave out a purge, and a recovery from old copies, in which an operator gives up writes.
+    // Leave out a purge, and a recovery, in which an operator gives up writes.
     const wasPurged = Object.hasOwn(config.agreement?.purged ?? {}, name);
-    if (keyspace === undefined || wasPurged || this.#oldCopies.size > 0) return;
+    if (keyspace === undefined || wasPurged || this.#hasRecovered) return;
     const others = config.members.filter((member) => member.id !== id && keyspace.isHeldBy(member.id));
     if (others.some((other) => this.#diskOf(other.id, name).hasHad(index, undefined))) return;
     report("a copy is given up whose entries no other replica has had", `keyspace ${name}, entry ${index}`);

@@ -107,8 +107,10 @@ export class CountWatch {
       const key = keyOfDataKey(storeKey);
       const former = keyspace.formerReplicasOfCell(keyspace.cellOf(key));
       if (former.includes(id) || !keyspace.replicasOf(key).includes(id)) continue;
-      const coordinator = former.find((other) => disks.diskOf(other) === coordinatorDisk);
-      if (coordinator !== undefined && disks.isSource(coordinator, storeKey, version.stamp)) {
+      // Look among the members, because a former replica may have been removed while its keyspace was dropped.
+      const coordinator = config.members.find((member) => disks.diskOf(member.id) === coordinatorDisk)?.id;
+      if (coordinator === undefined || !former.includes(coordinator)) continue;
+      if (disks.isSource(coordinator, storeKey, version.stamp)) {
         this.#expect(storeKey, version, "a new replica of a key counts only with its acknowledged writes");
       }
     }
