@@ -136,7 +136,7 @@ Deno.test("The sentences on speed have rounded medians, and name each release th
   });
   const [setup, , puts, gets, failover] = speedText(etcd, ycsb, latency).split("\n");
   assertMatch(setup!, /^We measured quartet 2\.0\.0 on 2 cores \(a processor\) and quartet 1\.0\.0 on /);
-  assertMatch(puts!, / 12,000 synced puts .* 12 times .* 0\.88 times /);
+  assertMatch(puts!, / 12,000 synced puts .* 12 times .* the factor is 0\.88\./);
   assertMatch(gets!, / 46,000 quorum gets .* 57 % /);
   assertMatch(failover!, / 1 ms .* killed \(etcd: 22 ms\).* 330 ms .* freezes \(etcd: 4,400 ms\)/);
 });
