@@ -380,6 +380,34 @@ Deno.test("value_bytes_max counts UTF-8 bytes and is inclusive", () => {
   }
 });
 
+Deno.test("The acknowledgement of a new directory stays valid while the coordinator stores that directory's epoch", () => {
+  const cluster = new StagedCluster({ memberCount: 3, main: { read_repair: "off", anti_entropy: false } });
+  const r1 = cluster.stage("r1");
+  r1.put(8, "raises the ceiling", "ALL");
+  cluster.tick(100);
+  // Let r1 hear of the new directory only after it has sent the put, because a busy disk holds later puts back.
+  cluster.isCarried = ({ to }) => to !== "r1";
+  cluster.crash("r2");
+  cluster.start("r2", { epoch: "f2" });
+  cluster.carry();
+  r1.disk.isHeld = true;
+  r1.put(7, "x", "ONE");
+  cluster.isCarried = () => true;
+  cluster.tick(600);
+  assertEquals(cluster.values(7), ["r1=", "r2=x", "r3=x"]);
+  const hinted: unknown[] = [];
+  cluster.isCarried = ({ message }) => {
+    if (message.type === "write" && message.cause === "hint") {
+      hinted.push(...message.entries.map(({ key }) => key));
+    }
+    return true;
+  };
+  r1.disk.isHeld = false;
+  r1.disk.sync();
+  cluster.tick(2000);
+  assert(!hinted.includes(7), "r2 gets a hint for a write that it has acknowledged");
+});
+
 Deno.test("H7: an acknowledgement from a disk that was lost afterwards does not count, and the replica gets a hint", () => {
   const cluster = new StagedCluster({ memberCount: 3, main: { read_repair: "off", anti_entropy: false } });
   const r1 = cluster.stage("r1");
