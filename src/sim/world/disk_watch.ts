@@ -4,6 +4,7 @@
  * its acknowledged writes. `belief_watch.ts` compares what a process says and believes with these disks.
  * @module
  */
+import { attempt } from "../../base/attempt.ts";
 import type { ByteString } from "../../base/bytes.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -161,6 +162,7 @@ export class DiskWatch {
     if (keyspace === undefined) {
       const isPurge = value.length === 1 && isDrop(value);
       if (isPurge) { for (const { stamp } of versionsIn(change.old)) this.#noteGone(key, stamp); }
+      else if (!writer.config.keyspaces.has(keyspaceOfDataKey(key))) this.#noteSyncedAfterDrop(writer, value);
     } else if (isDrop(value)) this.#onMovedAway(writer, keyspace, key, change);
     else if (isCollect(value)) this.#onCollected(writer, keyspace, key, change);
     else {
@@ -204,6 +206,15 @@ export class DiskWatch {
       write.storeKey,
       (this.#standing.get(write.storeKey) ?? new Set<KnownWrite>()).add(write),
     );
+  }
+
+  /**
+   * A sync that began before its keyspace was dropped is still acknowledged. The configuration no longer says whether
+   * the keyspace was eventual, so the record may have another format.
+   */
+  #noteSyncedAfterDrop(writer: Writer, value: Uint8Array): void {
+    if (value.length === 0 || isCollect(value) || isDrop(value)) return;
+    for (const version of attempt(() => versionsIn(value)) ?? []) this.#noteSynced(writer, version);
   }
 
   #noteGone(key: ByteString, stamp: Stamp): void {
