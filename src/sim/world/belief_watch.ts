@@ -158,6 +158,8 @@ export class BeliefWatch {
     const { id, world, leaves } = this.#options;
     if (this.#beliefs !== undefined && this.#writer.disk.isExact) this.#askAboutLacked();
     if (this.#turnCount++ % TURNS_PER_SCAN !== 0) return;
+    // A purge deletes records and indexes separately, so they need not match until it has ended.
+    if (this.#writer.config.purging?.length) return;
     const entries = this.#scan();
     const problem = entries && leaves.problem(entries);
     if (problem !== undefined) world.breakInvariant(id, "leaves and indexes match the records", problem);
