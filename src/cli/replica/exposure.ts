@@ -90,7 +90,7 @@ function tlsAdvice({ file, stored, edits = [] }: ConfigurationStart, where: stri
   }
   const isDeleted = edits.some(({ path }) => path.join() === "settings,tls");
   if (isDeleted) {
-    return `put the deleted line back ${where}; quartet client setting tls shows the cluster's value`;
+    return `put the deleted line back ${where}; quartet client setting shows the cluster's value`;
   }
   return `add tls = "off" ${where}, as the cluster has it; when all replicas have restarted with that line, turn ` +
     "TLS on with quartet client setting tls preferred (see quartet help security)";

@@ -113,7 +113,7 @@ siteTest("A new replica that other machines can reach must say tls, and is led t
   site.write({ top: SECRET });
   assertMatch(
     await site.start(REACHABLE),
-    /; put the deleted line back/,
+    /; put the deleted line back.*; quartet client setting shows/,
     "a deleted line does not turn TLS off",
   );
 });
