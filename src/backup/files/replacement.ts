@@ -59,11 +59,12 @@ export function setAsideInDoubt(draft: Draft): Promise<SetAside> {
   return keepBoth(draft, { loss: "what the new backup could not read", isAlarm: true });
 }
 
-/** Gives `draft` another name if `old`, the file at its target, is a backup of another cluster. */
+/** Keeps both files if `old`, the file that `draft` would replace, is a backup of another cluster. */
 export async function setAsideIfOtherCluster(
   old: Deno.FsFile,
   draft: Draft,
   next: Contents,
+  { isAlarm }: Pick<SetAside, "isAlarm"> = { isAlarm: true },
 ): Promise<SetAside | undefined> {
   const head = await listedHead(old);
   if (head === undefined || isSameCluster(head, next.head)) return undefined;
@@ -71,7 +72,7 @@ export async function setAsideIfOtherCluster(
   const loss = name === next.config.cluster
     ? `a backup of another cluster that is also named "${name}"`
     : `a backup of cluster "${name}", not of "${next.config.cluster}"`;
-  return await keepBoth(draft, { loss, isAlarm: true, isOfOtherCluster: true });
+  return await keepBoth(draft, { loss, isAlarm, isOfOtherCluster: true });
 }
 
 /**

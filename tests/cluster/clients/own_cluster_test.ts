@@ -206,16 +206,16 @@ Deno.test({
     assertEquals(await backUp("--replace"), [2, "b", "b.new-1"]);
     assertEquals(Deno.readFileSync(join(away, "b")), old);
     const named = await backUp("--config", join(forgotten, "quartet-local/cluster.toml"));
-    assertEquals(named, [0, "b", "b.new-1"]);
+    assertEquals(named, [0, "b", "b.kept-1", "b.new-1"]);
 
     // A local cluster stays the same one without its data. Another one has the same name and ports.
     await local(machine, forgotten, "stop");
     await local(machine, forgotten, "clean");
     await local(machine, forgotten, "1", "-d");
-    assertEquals(await backUp(), [0, "b", "b.new-1"]);
+    assertEquals(await backUp(), [0, "b", "b.kept-1", "b.new-1"]);
     await local(machine, forgotten, "stop");
     await local(machine, machine.folder("other"), "1", "-d");
-    assertEquals(await backUp(), [2, "b", "b.new-1", "b.new-2"]);
+    assertEquals(await backUp(), [2, "b", "b.kept-1", "b.new-1", "b.new-2"]);
   },
 });
 

@@ -169,6 +169,16 @@ guardTest(
   },
 );
 
+guardTest("backup: the backup of another cluster is kept, although it is no larger", async (run, at) => {
+  await writeBackup(`${at}/b`, { main: {} }, { a: ["other"] });
+  for (const line of ["put a own", "backup @/b", "backup @/b"]) await run(line);
+  assertEquals(valuesIn(at), { b: "own", "b.kept-1": "other" });
+
+  await writeBackup(`${at}/b`, { main: {} }, { a: ["unwanted"] });
+  await run("backup @/b --replace");
+  assertEquals(valuesIn(at), { b: "own", "b.kept-1": "other" });
+});
+
 guardTest("backup: a damaged file is kept, and takes the place of no intact one", async (run, at) => {
   for (const name of ["b.kept-1", "b.kept-2"]) {
     await writeBackup(`${at}/${name}`, { main: {} }, { a: ["good"] });

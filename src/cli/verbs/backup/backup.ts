@@ -53,7 +53,7 @@ as FILE.new-N, marks that file as in doubt, and fails. Every exit code but 0 is 
 
 FILE is replaced only by a backup that is complete, verified and synced. If it has much more than the new one, both are
 kept: the old one as FILE.kept-N, or, if the new one leaves out a keyspace or may be incomplete, the new one as FILE.new-N,
-with exit code 2. The latter also happens if the client had to look for a cluster, and FILE is a backup of another one.
+with exit code 2. A backup of another cluster is kept as FILE.kept-N too, or stays FILE if the client had to look for a cluster.
 
 "Much more" means that a keyspace has lost over half of its keys. If the new backup may be incomplete, a tenth is enough,
 and so is an earlier point in the log of a strong keyspace. Keys with a TTL do not count. Nor does a loss of up to ten
@@ -141,7 +141,12 @@ async function backUp(
     // With that flag the user only agrees to a smaller backup, and not to a backup of a cluster that the user has not
     // named.
     let aside = old && job.call.isGuessed ? await setAsideIfOtherCluster(old, draft, contents) : undefined;
-    if (old && !replace) aside ??= await setAside(old, draft, contents);
+    if (old && !replace) {
+      aside ??= await setAside(old, draft, contents);
+      // Keep the backup of another cluster, but do not fail. Otherwise every nightly backup would fail after a cluster
+      // was rebuilt, because it has a new identity.
+      aside ??= await setAsideIfOtherCluster(old, draft, contents, { isAlarm: false });
+    }
     if (old && job.call.isGuessed) aside ??= await setAsideIfUnknownCluster(old, draft, contents);
     return { ...result, aside };
   });
@@ -180,7 +185,7 @@ async function finishSetAside(job: Job, aside: SetAside, shortfalls: readonly Sh
       }. The new backup is in ${path}; ${advice}`,
     );
   }
-  job.note(`warning: the previous file is kept as ${path}, because it has ${loss}`);
+  job.note(`warning: the previous file is kept as ${path}, because it has ${printable(loss)}`);
 }
 
 /** The names in `--keyspace A,B`. */
