@@ -155,7 +155,9 @@ export class LeaderWatch {
     }
     if (membership === undefined) return;
     const { voters } = log.membershipAt(index - 1);
-    if (new Set(voters).symmetricDifference(new Set(membership.voters)).size > 1) {
+    const added = membership.voters.filter((id) => !voters.includes(id));
+    const removed = voters.filter((id) => !membership.voters.includes(id));
+    if (added.length + removed.length > 1) {
       report("a change of the members adds or removes several voters", detail);
     }
     if (log.termAt(this.#commit) !== this.term) {
