@@ -73,7 +73,7 @@ export const LIBRARY_BUGS = {
   },
   strong_write_passes_fence: {
     judge: "write_order",
-    draw: { library: true, mode: "strong" },
+    draw: { library: true, mode: "strong", faults: ["slow_link", "pause"] },
     test: STRONG_ORDER_TEST,
     testName: "a later put, while an older write is open",
     changes: [{ file: KEY_ORDER, find: "passableMs: Infinity,", put: "passableMs: 0," }],
