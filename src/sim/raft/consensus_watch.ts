@@ -39,8 +39,8 @@ export interface StartedProcess {
   readonly isOldCopy: boolean;
   /** Whether the start has `--restore` or `--accept-loss`. */
   readonly isRecovery: boolean;
-  /** Whether a simulated operator runs the replica. It may put back a copy that no live peer can recognize as old. */
-  readonly isOperated: boolean;
+  /** Whether a simulated operator has put back any directory so far. Perhaps no live peer can recognize it as old. */
+  readonly hasOperatorGoneBack: () => boolean;
   readonly report: Report;
 }
 
@@ -61,7 +61,7 @@ export class ConsensusWatch {
 
   /** Reads the groups in the store of a new process. Throws if the store is damaged, as the replica's own read would. */
   onStart(started: StartedProcess): ProcessWatch {
-    const { id, store, vote, isOldCopy, isOperated, report } = started;
+    const { id, store, vote, isOldCopy, hasOperatorGoneBack, report } = started;
     if (isOldCopy) this.#oldCopies.add(id);
     this.#hasRecovered ||= isOldCopy || started.isRecovery;
     for (const disk of this.#disks.get(id)?.values() ?? []) disk.clear();
@@ -83,7 +83,7 @@ export class ConsensusWatch {
             disk: this.#diskOf(id, keyspace),
             diskOf: (name) => this.#diskOf(replicaOf(name), keyspace),
             group: this.#factsOf(`${keyspace} ${member.identity.name[0]} ${member.identity.generation}`),
-            mayBeForked: () => this.#oldCopies.size > (isOperated ? 0 : 1),
+            mayBeForked: () => this.#oldCopies.size > 1 || hasOperatorGoneBack(),
             now: () => stepNow,
             report: inKeyspace(keyspace, report),
           }),

@@ -96,6 +96,8 @@ export class CountWatch {
     }
     const jointStep = disks.jointSteps.get(number - 1);
     if (keyspace.config.former === undefined || jointStep === undefined) return;
+    // A strong keyspace can have the name of a purged eventual one, whose writes are still listed.
+    if (keyspace.config.mode !== "eventual") return;
     // A cluster without a file does not wait for silent members. A disk that is younger than the step `joint` may have
     // missed its comparisons, and does not count before it has fetched its keys.
     if (config.isFromEnvironment || disk.sinceStep >= jointStep) return;

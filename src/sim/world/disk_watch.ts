@@ -122,6 +122,11 @@ export class DiskWatch {
     this.#returned.add(id);
   }
 
+  /** Whether any directory has been replaced with an old copy. */
+  get hasOldCopies(): boolean {
+    return this.#hasOldCopies;
+  }
+
   /** Called at each start. `entries` is undefined if the store could not be scanned. */
   onOpened(id: ReplicaId, { config, entries, isRestored }: {
     readonly config: ClusterConfig;

@@ -20,6 +20,12 @@ story("There is a way out if two old copies return without --restore after a res
 ]);
 
 // deno-fmt-ignore
+story("The cluster goes on if old copies of all remaining members return after a removal", [
+  "write", "snapshot all", "wait", "write", "wait", "remove r1", "write",
+  "put back r2 r3", "start r2 r3", "write",
+]);
+
+// deno-fmt-ignore
 story("The advice keeps the keys of an old copy if they have no other replica", [
   "setting tombstone_grace_ms 1000", "write", "snapshot all", "delete", "delete", "delete", "wait", "wait",
   "put back r1", "start r1",
