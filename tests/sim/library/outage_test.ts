@@ -284,6 +284,23 @@ for (const timeout_ms of [undefined, 3000, 12_000]) {
   });
 }
 
+Deno.test("A client that only reads asks for the cause as soon as a get has timed out", async () => {
+  await using cluster = await start();
+  await cluster.advance(2000);
+  await cluster.put("k", "v", { keyspace: "ledger" });
+  const kv = await cluster.connect({ keyspace: "ledger", timeout_ms: 1000 });
+  await kv.get("k");
+  cluster.fault({ kind: "pause", replicas: ["r2", "r3"], forMs: 1e9 });
+  // These gets give up before a replica refuses them, so only a probe can learn why.
+  const errors: Promise<QuartetError>[] = [];
+  for (let step = 0; step < 7; step++) {
+    await cluster.advance(400);
+    errors.push(failing(kv.get("k")));
+  }
+  const { code, message } = (await Promise.all(errors)).at(-1)!;
+  assertEquals(code, "no_leader", message);
+});
+
 Deno.test("A refused write succeeds if the majority returns when no time is left for another refusal", async () => {
   await using cluster = await start();
   const kv = await cluster.connect({ keyspace: "ledger", timeout_ms: 4400 });
