@@ -5,6 +5,7 @@
  * @module
  */
 import { Random } from "../../base/random.ts";
+import { GRANT_MS_MAX } from "../../consensus/messages.ts";
 import { loadSteps } from "../clients/load.ts";
 import { beginningAt, type EpisodeFault } from "./episodes.ts";
 import { type Fault, replicaName, type Scenario, type Step } from "./scenario.ts";
@@ -99,7 +100,16 @@ export function withLeaseFaults(scenario: Scenario): Scenario {
     ...clock,
     driftPpm: random.between(-driftPpmMax, driftPpmMax),
   }));
-  return { ...scenario, clocks, faults: [...scenario.faults, ...faults], steps };
+  const kept = scenario.faults.filter((fault) => !mayHideSleep(fault, faults));
+  return { ...scenario, clocks, faults: [...kept, ...faults], steps };
+}
+
+/** Whether a fault sets a wall clock around a sleep. Then neither clock of the leader may show that its lease is over. */
+function mayHideSleep({ kind, atMs }: Fault, faults: readonly Fault[]): boolean {
+  return kind === "clock" &&
+    faults.some((sleep) =>
+      sleep.kind === "sleep" && sleep.atMs - GRANT_MS_MAX <= atMs && atMs < sleep.atMs + EPISODE_MS
+    );
 }
 
 /**
