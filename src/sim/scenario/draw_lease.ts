@@ -108,7 +108,8 @@ export function withLeaseFaults(scenario: Scenario): Scenario {
 function mayHideSleep({ kind, atMs }: Fault, faults: readonly Fault[]): boolean {
   return kind === "clock" &&
     faults.some((sleep) =>
-      sleep.kind === "sleep" && sleep.atMs - GRANT_MS_MAX <= atMs && atMs < sleep.atMs + EPISODE_MS
+      sleep.kind === "sleep" && sleep.atMs - GRANT_MS_MAX <= atMs &&
+      atMs <= sleep.atMs + sleep.forMs + GRANT_MS_MAX
     );
 }
 
