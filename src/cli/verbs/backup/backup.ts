@@ -53,7 +53,8 @@ as FILE.new-N, marks that file as in doubt, and fails. Every exit code but 0 is 
 
 FILE is replaced only by a backup that is complete, verified and synced. If it has much more than the new one, both are
 kept: the old one as FILE.kept-N, or, if the new one leaves out a keyspace or may be incomplete, the new one as FILE.new-N,
-with exit code 2. A backup of another cluster is kept as FILE.kept-N too, or stays FILE if the client had to look for a cluster.
+with exit code 2. The latter also happens if the client had to look for a cluster, and FILE is a backup of another one.
+If you have named the cluster, the backup of another one becomes FILE.kept-N.
 
 "Much more" means that a keyspace has lost over half of its keys. If the new backup may be incomplete, a tenth is enough,
 and so is an earlier point in the log of a strong keyspace. Keys with a TTL do not count. Nor does a loss of up to ten
