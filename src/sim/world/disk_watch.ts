@@ -67,6 +67,8 @@ export class DiskWatch {
   readonly #lostDisks: DiskCopy[] = [];
   /** The replicas that were added again with the directory that they had before their removal. */
   readonly #returned = new Set<ReplicaId>();
+  /** The disks on which a wiped replica has founded another cluster. */
+  readonly #foreign = new Set<DiskCopy>();
   #hasOldCopies = false;
   readonly #removals = new Map<ByteString, Removal[]>();
   /** By store key: the greatest stamp that went with a tombstone or a purge, and so need be on no disk. */
@@ -120,6 +122,11 @@ export class DiskWatch {
 
   onReturned(id: ReplicaId): void {
     this.#returned.add(id);
+  }
+
+  /** Called when a wiped replica founds another cluster, whose deletes do not reach the first one. */
+  onFoundedAgain(id: ReplicaId): void {
+    this.#foreign.add(this.diskOf(id));
   }
 
   /** Whether any directory has been replaced with an old copy. */
@@ -240,7 +247,8 @@ export class DiskWatch {
         );
       }
       const removals = this.#removals.get(key) ?? [];
-      if (!removals.some((removal) => compareVersions(removal.tombstone, tombstone) === 0)) {
+      const isKnown = removals.some((removal) => compareVersions(removal.tombstone, tombstone) === 0);
+      if (!isKnown && !this.#foreign.has(disk)) {
         this.#removals.set(key, [...removals, { tombstone, members }]);
       }
       for (const other of holders) {
