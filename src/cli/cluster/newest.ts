@@ -1,7 +1,7 @@
 /** Asks the members for the agreed configuration. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { ask, silenceMs } from "../../client/ask.ts";
-import { configOf, isWithout, mayStemFrom } from "../../config/agreed.ts";
+import { configOf, isWithout, mayStemFrom, membersOf } from "../../config/agreed.ts";
 import type { Agreed, ConfigStatus } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Asking, Call } from "../text/verb.ts";
@@ -23,7 +23,8 @@ export async function newestConfiguration(call: Call): Promise<Result<ConfigStat
       failure?.ok === false ? failure.failure : { code: "unavailable", message: "no replica answered" },
     );
   }
-  return ok(newestOf(known)!);
+  const members = await call.caller.members();
+  return members.ok ? ok(newestOf(known, members.value.map(({ id }) => id))!) : members;
 }
 
 /**
@@ -32,7 +33,7 @@ export async function newestConfiguration(call: Call): Promise<Result<ConfigStat
  * A replica that has not joined yet reports only its own cluster file, so its answer loses against a member's answer
  * with the same number. If the answers come from two clusters with the same name, their numbers cannot be compared.
  * Then the cluster wins that has more of the replicas in `asked` as members or founders (its members before its first
- * change).
+ * change). Among equals, the one with the fewest other members wins, as in `status`.
  */
 export function newestOf(
   known: readonly ConfigStatus[],
@@ -41,7 +42,12 @@ export function newestOf(
   const latest = known.filter((one) =>
     !known.some((other) => rankOf(other) > rankOf(one) && mayLeadTo(one, other))
   );
-  return latest.sort((a, b) => strangerCount(a, asked) - strangerCount(b, asked) || b.number - a.number)[0];
+  const unaskedCount = (config: Agreed): number =>
+    membersOf(config).filter((id) => !asked.includes(id)).length;
+  return latest.sort((a, b) =>
+    strangerCount(a, asked) - strangerCount(b, asked) || b.number - a.number ||
+    unaskedCount(a) - unaskedCount(b)
+  )[0];
 }
 
 /**
