@@ -81,11 +81,6 @@ export function startAgain(id: string): Remedy {
   );
 }
 
-/** A replica ignores `--rebuild` and `--accept-loss` until it has started once without them. */
-export function removeSpentFlags(id: string): Remedy {
-  return startWith([id], "", "removes a flag that has had its effect");
-}
-
 export function rebuild(id: string): Remedy {
   return {
     ...startOnce([id], "--rebuild", `${id} sets its directory aside, and copies its keys from the others`),
