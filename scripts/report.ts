@@ -31,13 +31,13 @@ async function collect({ seeds, isPlanted, filter, shipped, output }: ReportOpti
   // Reads the commit first. Why: the report must name the commit that was checked out when the tests began.
   const surroundings = lookAround(output);
   const stepCount = isPlanted ? 4 : 3;
-  // Each commit has new seeds, so these are the most likely to fail, and come first.
+  // Each commit has new seeds, so these are the most likely to fail, and come first. The operator's are the quickest.
   print(`report 1/${stepCount}  ${seeds} simulated clusters`);
+  const operators = await runOperators(Math.ceil(seeds / 10));
+  stopIfFailed(operatorProblemsOf(operators.value));
   const soak = await runSoak(seeds);
   const failedSeeds = soak.value.failed.map(({ seed, wrong }) => `seed ${seed}: ${wrong}`);
   stopIfFailed([...soakProblemsOf(soak), ...failedSeeds]);
-  const operators = await runOperators(Math.ceil(seeds / 10));
-  stopIfFailed(operatorProblemsOf(operators.value));
   print(`report 2/${stepCount}  tests`);
   const beganMs = performance.now();
   Deno.env.set("QUARTET_FULL", "1");
