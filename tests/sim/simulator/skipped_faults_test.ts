@@ -73,3 +73,26 @@ Deno.test("No disk is lost while a paused replica has yet to learn that its dire
   await world.runUntil(13_100);
   assertEquals(nemesis.skipped.map(({ index, reason }) => [index, reason]), [[5, "r3 was recovering"]]);
 });
+
+Deno.test("No disk is lost while a strong keyspace is still growing from a single copy", async () => {
+  const fault = [
+    // The partition keeps the new members from getting their copies.
+    { kind: "partition", at_ms: 1000, for_ms: 3000, replicas: ["r1"] },
+    { kind: "move", at_ms: 1500, change: 1 },
+    { kind: "wipe", at_ms: 3000, for_ms: 100, replicas: ["r1"] },
+    { kind: "wipe", at_ms: 12_000, for_ms: 100, replicas: ["r1"] },
+  ];
+  const scenario = parseScenario({
+    name: "growing",
+    cluster: { replicas: 1, spares: 2, keyspace: { main: { mode: "strong", replication: 1 } } },
+    change: [{ members: ["r1", "r2", "r3"], keyspace: { main: { replication: 3 } } }],
+    fault,
+  });
+  assert(scenario.ok, JSON.stringify(scenario));
+  const { nemesis, replicas, world } = new SimRun(scenario.value);
+  replicas[0]!.start();
+  nemesis.start(scenario.value.faults);
+  await world.runUntil(12_100);
+  assertEquals(nemesis.diskLosses, [{ replica: "r1", atMs: 12_000 }]);
+  assertEquals(nemesis.skipped.map(({ reason }) => reason), ["main was moving, and had too few copies"]);
+});
