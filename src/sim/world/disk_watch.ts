@@ -124,9 +124,14 @@ export class DiskWatch {
     this.#returned.add(id);
   }
 
-  /** Called when a wiped replica founds another cluster, whose deletes do not reach the first one. */
+  /**
+   * Called when a wiped replica founds another cluster. That cluster lacks the writes of the first one, and its deletes
+   * do not reach the first one.
+   */
   onFoundedAgain(id: ReplicaId): void {
-    this.#foreign.add(this.diskOf(id));
+    const disk = this.diskOf(id);
+    disk.owed.length = 0;
+    this.#foreign.add(disk);
   }
 
   /** Whether any directory has been replaced with an old copy. */
