@@ -56,7 +56,7 @@ export function reportHelp(): string {
 ${flagLines(FLAGS).join("\n")}
 
 Takes several hours on two cores. The page names the commit, so commit first. Exits with 1 if anything failed.
-The simulated runs come first, and then those of the operator. If either fail, the task stops, prints the failed seeds,
+The operator's runs come first, and then the other simulated ones. If either fail, the task stops, prints the failed seeds,
 and leaves the old page alone. After any other failure, the first lines of the new page name it.
 
   deno task report

@@ -85,13 +85,13 @@ const FAILED_SEEDS = [
   {
     name: "simulated runs",
     soak: { runCount: 9, failed: [{ seed: 7, wrong: "lost a write" }, { seed: 8, wrong: "is stuck" }] },
-    // The script prints no results, so the report would throw if it ran the operator.
-    operator: undefined,
+    operator: { failed: [] },
     said: "failed: 2 of 9 simulated runs failed\nseed 7: lost a write\nseed 8: is stuck\n",
   },
   {
     name: "seeds of the operator",
-    soak: { runCount: 9, failed: [] },
+    // The script prints no results, so the report would throw if it ran the other seeds.
+    soak: undefined,
     operator: { failed: [3, 5] },
     said: "failed: seeds of the operator failed: 3, 5\n",
   },
