@@ -1,7 +1,7 @@
 /** Asks the members for the agreed configuration. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { ask, silenceMs } from "../../client/ask.ts";
-import { configOf, isWithout, mayStemFrom, membersOf } from "../../config/agreed.ts";
+import { configOf, contentHash, isWithout, mayStemFrom, membersOf } from "../../config/agreed.ts";
 import type { Agreed, ConfigStatus } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Asking, Call } from "../text/verb.ts";
@@ -33,7 +33,8 @@ export async function newestConfiguration(call: Call): Promise<Result<ConfigStat
  * A replica that has not joined yet reports only its own cluster file, so its answer loses against a member's answer
  * with the same number. If the answers come from two clusters with the same name, their numbers cannot be compared.
  * Then the cluster wins that has more of the replicas in `asked` as members or founders (its members before its first
- * change). Among equals, the one with the fewest other members wins, as in `status`.
+ * change). Among equals, the one with the fewest other members wins, and then the one that most replicas report, as in
+ * `status`.
  */
 export function newestOf(
   known: readonly ConfigStatus[],
@@ -44,9 +45,11 @@ export function newestOf(
   );
   const unaskedCount = (config: Agreed): number =>
     membersOf(config).filter((id) => !asked.includes(id)).length;
+  const sides = [...Map.groupBy(known, ({ content }) => contentHash(content)).values()];
+  const sharerCount = (config: ConfigStatus): number => sides.find((side) => side.includes(config))!.length;
   return latest.sort((a, b) =>
     strangerCount(a, asked) - strangerCount(b, asked) || b.number - a.number ||
-    unaskedCount(a) - unaskedCount(b)
+    unaskedCount(a) - unaskedCount(b) || sharerCount(b) - sharerCount(a)
   )[0];
 }
 
