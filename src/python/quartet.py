@@ -249,7 +249,7 @@ class Client:
             self._call("DELETE", self._key_path(key, level, context), writes=True, repeats=False)
 
     def expire(self, key: Key, ttl: Duration | None, *, level: str | None = None) -> bool:
-        """Makes a key expire after `ttl`, or never if that is None. Returns whether the key exists."""
+        """Makes a key of a strong keyspace expire after `ttl`, or never if that is None. Returns whether it exists."""
         path = f"/keys/{quote(str(_key('key', key)), safe='')}/expire"
         body = {"ttl": _optional(_ttl, "ttl", ttl) or "never", "level": _level(level), "session": self.session}
         return "code" not in self._call("POST", path, body, writes=True, repeats=False)

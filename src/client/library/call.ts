@@ -222,8 +222,6 @@ export class Call {
   execution: Execution | undefined;
   /** For a write to a strong keyspace: its request and sequence number, which every attempt reuses. */
   numbered: NumberedWrite | undefined;
-  /** When the last get of this call was sent. */
-  readMs = Infinity;
 
   failedCount = 0;
   /**

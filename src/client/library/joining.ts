@@ -29,10 +29,8 @@ export function isJoinable(request: Request): boolean {
   if (level !== undefined && !LEVELS.includes(level)) return false;
   if (!isShortText(key, KEY_CHARS_MAX) || key === "") return false;
   if (request.op !== "put") return true;
-  const { value, ttl_ms, context, expect, renews, once } = request;
-  if (expect !== undefined || renews !== undefined || context !== undefined || once !== undefined) {
-    return false;
-  }
+  const { value, ttl_ms, context, expect, once } = request;
+  if (expect !== undefined || context !== undefined || once !== undefined) return false;
   return isShortText(value, VALUE_CHARS_MAX) && (ttl_ms === undefined || isTtl(ttl_ms));
 }
 

@@ -20,6 +20,7 @@ import type { Level } from "../../protocol/level.ts";
 import { TTL_MS_MAX } from "../../protocol/limits.ts";
 import type { KeyRequest } from "../../protocol/request.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
+import { causeOfFailedGet } from "../not_strong.ts";
 import { onAbort } from "../../base/abort.ts";
 import { pause } from "../clock.ts";
 import { Freezes } from "../freezes.ts";
@@ -71,12 +72,6 @@ const LATE: Failure = {
   message:
     "the update timed out and wrote nothing: other writers keep changing the key, or your function or the cluster is slow",
   definite: true,
-};
-
-const NOT_STRONG: Failure = {
-  code: "malformed_request",
-  message:
-    'update needs compare-and-set, which an eventual keyspace lacks; use a keyspace with mode = "strong"',
 };
 
 const UPDATES_OF_CLIENTS = new WeakMap<Calls, Updates>();
@@ -176,17 +171,8 @@ class Update {
       return { value: answer.value.value, version: answer.value.receipt.version };
     }
     if (answer.ok || answer.failure.code === "not_found") return {};
-    const failure = answer.failure.code === "malformed_request" ? await this.#whyMalformed() : answer.failure;
+    const failure = await causeOfFailedGet("update", answer.failure, () => this.#get("ONE"));
     throw new QuartetError({ ...failure, definite: true });
-  }
-
-  /**
-   * Finds out why the linearizable get was refused as malformed: either the key is invalid, or the keyspace is
-   * eventual. A get at `ONE`, which every keyspace accepts, tells the two apart.
-   */
-  async #whyMalformed(): Promise<Failure> {
-    const answer = await this.#get("ONE");
-    return answer.ok || answer.failure.code === "not_found" ? NOT_STRONG : answer.failure;
   }
 
   #get(level: Level): Promise<Answer> {

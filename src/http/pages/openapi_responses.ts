@@ -126,7 +126,7 @@ export function conditionalReadResponses(
 /** The responses to a change of an expiry time. */
 export const EXPIRE_RESPONSES = responsesWith("Receipt", WRITE_ERRORS, {
   404: "the key or the keyspace does not exist",
-  409: "rejected, nothing was written: the key has siblings, or other clients keep writing it",
+  409: "rejected, nothing was written: other clients keep writing the key",
 });
 
 /** The responses to a write that may have conditions. */

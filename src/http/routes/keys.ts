@@ -45,15 +45,14 @@ export function keyRoutes(backend: Backend): Route[] {
   return [...valueRoutes(backend), expireRoute(backend)];
 }
 
-function expireRoute({ ask, config }: Backend): Route {
+function expireRoute({ ask }: Backend): Route {
   const fields = [NEW_TTL, TTL_MS, LEVEL, SESSION];
   return {
     method: "POST",
     path: "/v1/keyspaces/{keyspace}/keys/{key}/expire",
     described: {
       summary: "Change or remove the expiry time of a key",
-      description: "In a strong keyspace this is one atomic step. In other keyspaces the value is written " +
-        "again, which may undo a put or delete that the read has missed and that has not yet reached the coordinator.",
+      description: "This is one atomic step, and needs a strong keyspace.",
       parameters: parametersOf(...fields),
       responses: EXPIRE_RESPONSES,
     },
@@ -72,9 +71,8 @@ function expireRoute({ ask, config }: Backend): Route {
       const get = parseStrictRequest({ ...rest, op: "get", keyspace, key });
       if (!get.ok) return errorResponse(get.failure);
       const { level, session } = get.value as KeyRequest;
-      const mode = config.keyspaces.get(keyspace)?.mode;
       return replyResponse(
-        await changeExpiry(ask, { keyspace, mode, key, ttlMs: ttl.value, level, session }),
+        await changeExpiry(ask, { keyspace, key, ttlMs: ttl.value, level, session }),
       );
     },
   };

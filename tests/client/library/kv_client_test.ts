@@ -312,17 +312,6 @@ Deno.test("a watch reports its cursor after the changes before it, a lost leader
   assertEquals(replica.received[0]!.after, CURSOR);
 });
 
-Deno.test("expire does not write a value again that may be older than the session", () =>
-  withReplica(
-    [errorOf("malformed_request"), { ...RECEIPT, value: "old", maybe_stale: true }],
-    {},
-    async (kv, received) => {
-      const error = await assertRejects(() => kv.session().expire("a", 1000), QuartetError);
-      assertEquals([error.code, error.definite], ["unavailable", true]);
-      assertEquals(received.map(({ op }) => op), ["get", "get"]);
-    },
-  ));
-
 Deno.test("the watches of a closed client end", () =>
   withReplica([{ ...REPORT, changes: [], next: CURSOR }, "silence"], {}, async (kv, received) => {
     const next = kv.watch("a").next();

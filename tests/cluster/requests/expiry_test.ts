@@ -21,7 +21,7 @@ async function isGone(cluster: LocalCluster, key: string, ...words: string[]): P
 }
 
 clusterTest(
-  "A value put with --ttl expires, and expire changes or removes its time, in each kind of keyspace",
+  "A value put with --ttl expires in each kind of keyspace, and in a strong one expire changes its time",
   OPTIONS,
   async (cluster) => {
     for (const keyspace of ["main", "ledger", "carts"]) {
@@ -34,6 +34,16 @@ clusterTest(
       const shown = await cluster.client("inspect", "a", ...where);
       assertMatch(shown.stdout, /expires [\d:. -]+ \(in 59 min\)/);
       const never = await cluster.client("expire", "a", "never", ...where);
+      if (keyspace !== "ledger") {
+        assertEquals(never.code, 2);
+        assertMatch(never.stderr, /mode = "strong"/);
+        await cluster.client("put", "brief", "1", "--ttl", "1ms", ...where);
+        await eventually(() => isGone(cluster, "brief", ...where), {
+          withinMs: 5000,
+          what: "the key expires",
+        });
+        continue;
+      }
       assertEquals(never.code, 0, never.stderr);
       const kept = await cluster.client("get", "a", ...where);
       assertEquals([kept.stdout, kept.stderr.includes("expires")], ["1\n", false], keyspace);
@@ -42,7 +52,7 @@ clusterTest(
       await eventually(() => isGone(cluster, "a", ...where), { withinMs: 5000, what: "the key expires" });
       assertEquals((await cluster.client("expire", "a", "1h", ...where)).code, 4);
     }
-    const script = "put b 1 --ttl 1h\nexpire b 2h\nget b\n";
+    const script = "use ledger\nput b 1 --ttl 1h\nexpire b 2h\nget b\n";
     const { code, stdout, stderr } = await cluster.clientWithInput(script);
     assertEquals([code, stdout], [0, "1\n"], stderr);
     assertMatch(stderr, /\(in 119 min\)|\(in 1 h\)/);
@@ -66,7 +76,7 @@ clusterTest("Wrong expiry times are rejected before anything is sent", OPTIONS, 
 });
 
 clusterTest(
-  "The library and HTTP change and remove an expiry time, in each kind of keyspace",
+  "The library and HTTP change and remove an expiry time, and refuse that in an eventual keyspace",
   { ...OPTIONS, http: true },
   async (cluster) => {
     const [{ host, httpPort }] = cluster.places as [LocalCluster["places"][number]];
@@ -84,6 +94,14 @@ clusterTest(
         return [value, siblings?.length, expires_ms && Math.round((expires_ms - Date.now()) / 3_600_000)];
       };
       await kv.put("a", "1");
+      if (keyspace !== "ledger") {
+        assertEquals(
+          [await post("a", "?ttl=2h"), await state()],
+          [400, ["1", undefined, undefined]],
+          keyspace,
+        );
+        continue;
+      }
       await kv.session().expire("a", 3_600_000);
       assertEquals(await state(), ["1", undefined, 1], keyspace);
       assertEquals(await post("a", "?ttl=never"), 200);

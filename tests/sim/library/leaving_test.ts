@@ -54,13 +54,6 @@ afterLeaving("does not let a put that is still there undo a later one", async (k
   assertEquals(await kv.get("k"), "second");
 });
 
-afterLeaving("does not undo its delete with expire", async (kv, leave) => {
-  const [left, deleted] = [leave(), kv.delete("k")];
-  await left;
-  await Promise.all([deleted, kv.expire("k", "1h")]);
-  assertEquals(await kv.get("k"), undefined);
-});
-
 afterLeaving("acknowledges no put that one with a short timeout will undo", async (kv, leave, cluster) => {
   const [left, first] = [leave(), kv.put("k", "first", { timeout_ms: 400 }).catch(() => {})];
   await left;

@@ -223,7 +223,7 @@ story("Puts under both names of the default keyspace are sent in the order of th
 story(
   "With the default limit, calls with several steps survive a freeze of the client",
   async (cluster, kv) => {
-    const calls = [kv.delete("k"), kv.put("k", "last"), kv.expire("other", "1h")];
+    const calls = [kv.delete("k"), kv.put("k", "last"), kv.keyspace("ledger").expire("other", "1h")];
     await cluster.advance(0.01);
     cluster.pauseClient(kv, 6000);
     await Promise.all(calls);

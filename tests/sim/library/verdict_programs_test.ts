@@ -18,15 +18,6 @@ const PROGRAMS: Record<string, Program> = {
       await Promise.all([kv.get("page"), kv.get("other"), kv.count()]);
     }
   },
-  "store of sessions": async (client, cluster) => {
-    const kv = client.session();
-    for (const key of ["s/a", "s/b", "s/c"]) await kv.put(key, "user", TTL);
-    await kv.expire("s/a", "1h");
-    await kv.delete("s/b");
-    await cluster.advance(EXPIRED_MS);
-    for (const key of ["s/a", "s/b", "s/c"]) await kv.get(key);
-    assertEquals(await kv.count("s/"), 1);
-  },
   "listing after deletes": async (kv) => {
     for (const key of ["p/a", "p/b", "p/c"]) await kv.put(key, "1");
     await kv.delete("p/a");
@@ -43,6 +34,15 @@ const PROGRAMS: Record<string, Program> = {
 };
 
 const STRONG_PROGRAMS: Record<string, Program> = {
+  "store of sessions": async (client, cluster) => {
+    const kv = client.session();
+    for (const key of ["s/a", "s/b", "s/c"]) await kv.put(key, "user", TTL);
+    await kv.expire("s/a", "1h");
+    await kv.delete("s/b");
+    await cluster.advance(EXPIRED_MS);
+    for (const key of ["s/a", "s/b", "s/c"]) await kv.get(key);
+    assertEquals(await kv.count("s/"), 1);
+  },
   "lock": async (kv, cluster) => {
     const [lock, next] = [await kv.lock("job", TTL), (await cluster.connect()).lock("job", TTL)];
     await cluster.advance(EXPIRED_MS);

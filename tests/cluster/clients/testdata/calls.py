@@ -328,7 +328,7 @@ class Arguments(Case):
             kv.put(Word.KEY, Word.ONE, ttl=Word.TTL)
             self.assertEqual([kv.get(Word.KEY, level=Word.ONE), kv.get(self.key)], ["ONE", "ONE"])
             self.assertEqual(list(kv.keys(Word.KEY)), [self.key])
-            self.assertTrue(kv.expire(Word.KEY, None))
+        self.assertTrue(self.ledger.expire(Word.KEY, None))
         Number = enum.Enum("Number", {"NINE": 9}, type=int)
         kv = Client(URL, "ranges")
         kv.put(Number.NINE, "nine")
@@ -390,13 +390,15 @@ class EverydayCalls(Case):
 
     def test_expire(self):
         key = f"{self.key}/a b?/.."
-        for kv in (self.main, self.ledger):
-            self.assertFalse(kv.expire(key, 60))
-            kv.put(key, "v")
-            self.assertTrue(kv.expire(key, 600))
-            self.assertIsNotNone(kv.read(key).expires_ms)
-            self.assertTrue(kv.expire(key, None))
-            self.assertIsNone(kv.read(key).expires_ms)
+        kv = self.ledger
+        self.assertFalse(kv.expire(key, 60))
+        kv.put(key, "v")
+        self.assertTrue(kv.expire(key, 600))
+        self.assertIsNotNone(kv.read(key).expires_ms)
+        self.assertTrue(kv.expire(key, None))
+        self.assertIsNone(kv.read(key).expires_ms)
+        with self.assertRaisesRegex(QuartetError, 'mode = "strong"'):
+            self.main.expire(key, 60)
 
     def test_only_a_new_counter_gets_the_ttl(self):
         kv = Client(Relay(at("/increment", "lose the answer")).url, "ledger")
