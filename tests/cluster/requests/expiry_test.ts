@@ -36,7 +36,7 @@ clusterTest(
       const never = await cluster.client("expire", "a", "never", ...where);
       if (keyspace !== "ledger") {
         assertEquals(never.code, 2);
-        assertMatch(never.stderr, /mode = "strong"/);
+        assertMatch(never.stderr, /mode = "strong"[^]*--keyspace ledger/);
         await cluster.client("put", "brief", "1", "--ttl", "1ms", ...where);
         await eventually(() => isGone(cluster, "brief", ...where), {
           withinMs: 5000,
