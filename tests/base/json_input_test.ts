@@ -1,6 +1,6 @@
 /** Tests of `src/base/json_input.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { exceedsNesting, jsonProblemText, parseJsonInput } from "../../src/base/json_input.ts";
 
 function problemOf(text: string): string {

@@ -9,4 +9,3 @@ const seed = Deno.env.get("QUARTET_SEED");
 if (seed !== undefined) configureGlobal({ seed: Number(seed) });
 
 export * from "fast-check/itself";
-export { default } from "fast-check/itself";

@@ -1,6 +1,6 @@
 /** Tests of `src/membership/gossip.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Random } from "../../src/base/random.ts";
 import { Gossip } from "../../src/membership/gossip.ts";
 

@@ -1,6 +1,6 @@
 /** Properties of `src/membership/partitioner.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { utf8ByteString } from "../../src/base/bytes.ts";
 import { BYTE_CELLS, HASH_CELLS, hashCellOf, Placement } from "../../src/membership/partitioner.ts";
 

@@ -16,7 +16,7 @@ import { run } from "./package_folder.ts";
 /** The official test suite of Keyv is for version 5. */
 const PACKAGES = [
   ...["express@5.3.0", "express-session@1.19.0", "express-rate-limit@8.7.6"],
-  ...["keyv@5.6.0", "keyv6@npm:keyv@6.2.0", "@keyv/test-suite@2.1.2", "vitest@4.0.8"],
+  ...["keyv@5.6.0", "keyv6@npm:keyv@6.3.0", "@keyv/test-suite@2.1.2", "vitest@5.1.2"],
   ...["keyv45@npm:keyv@4.5.4", "keyv50@npm:keyv@5.0.0", "rate-limit7@npm:express-rate-limit@7.5.1"],
   ...["jest@30.5.2", "jest-environment-jsdom@30.5.2", "typescript@7.1.2", "@types/express-session@1.19.0"],
 ];

@@ -1,6 +1,6 @@
 /** Tests of `src/cli/console/words.ts`. @module */
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   CommandReader,
   quoteWord,

@@ -33,7 +33,7 @@ Deno.test("`eventually` returns the value of its condition, or throws an error t
   const never = (): boolean => {
     throw new Error("still not");
   };
-  const error = await assertRejects(() => eventually(never, { withinMs: 30, what: "a miracle" }));
+  const error = await assertRejects(() => eventually(never, { withinMs: 30, what: "a miracle" }), Error);
   assertEquals(error.message, "not within 30 ms: a miracle");
   assertEquals((error.cause as Error).message, "still not");
 });
