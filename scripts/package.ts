@@ -56,7 +56,7 @@ function manifest(): Record<string, unknown> {
     license: "MIT",
     type: "module",
     sideEffects: false,
-    engines: { ["node"]: ">=20" },
+    engines: { ["node"]: ">=26" },
     bin: { quartet: "bin/quartet.js" },
     ...legacyFields("client", "."),
     exports: Object.fromEntries(

@@ -18,5 +18,8 @@ jobs:
           # The tests of upgrades build earlier releases from the history.
           fetch-depth: 0
           persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       # Root may install programs, mount small disks and make network namespaces.
       - run: sudo env "PATH=$PATH" sh -c 'git config --global safe.directory "$PWD" && .ci/long'

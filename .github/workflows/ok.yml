@@ -18,6 +18,9 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       # The gate runs without root, so it cannot install these programs itself.
       - run: sudo apt-get update -qq && sudo apt-get install -qq -y netcat-openbsd bsdutils curl jq python3 pyflakes3 mypy
       - run: .ci/run

@@ -5,7 +5,6 @@
  * @module
  */
 import { counted } from "../base/counted.ts";
-import { groupBy } from "../base/group_by.ts";
 import { lastDisturbanceMs } from "./convergence.ts";
 import { tell, tellAfter, tellBoth } from "./headline.ts";
 import type { History, Operation } from "./history/history.ts";
@@ -24,7 +23,9 @@ export function judgeAgreement(history: History): Judgement {
   const when = `more than ${boundMs} ms after the last write`;
   const violations: Violation[] = [];
   let unknown = operations.some(isAcknowledged) ? undefined : "no write was acknowledged";
-  const written = [...groupBy(operations, ({ key }) => key)].filter(([, list]) => list.some(isWriteOfRun));
+  const written = [...Map.groupBy(operations, ({ key }) => key)].filter(([, list]) =>
+    list.some(isWriteOfRun)
+  );
   for (const [key, list] of written) {
     const gets = list.filter(({ op, outcome, invokedMs }) =>
       op === "get" && outcome === "ok" && invokedMs > dueMs

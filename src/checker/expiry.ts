@@ -3,7 +3,6 @@
  * once, so that nothing but expiry can have removed the value.
  * @module
  */
-import { groupBy } from "../base/group_by.ts";
 import { tell } from "./headline.ts";
 import type { History, Operation } from "./history/history.ts";
 import { describeOperation } from "./history/operation_text.ts";
@@ -26,7 +25,7 @@ export interface Lifetimes {
 export function judgeExpiry(history: History, { ttls, earlyMsMax, drift = 0 }: Lifetimes): Violation[] {
   const allowedMs = ({ endedMs }: Operation): number => earlyMsMax + Math.ceil(drift * endedMs);
   const violations: Violation[] = [];
-  for (const [key, operations] of groupBy(history.operations, ({ key }) => key)) {
+  for (const [key, operations] of Map.groupBy(history.operations, ({ key }) => key)) {
     const ttlMs = ttls.get(key);
     const [put, ...others] = operations.filter(({ op, outcome }) => op !== "get" && outcome !== "fail");
     if (ttlMs === undefined || put?.value === undefined || others.length > 0) continue;

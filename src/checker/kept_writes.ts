@@ -8,7 +8,6 @@
  * order. A write with a causal context replaces only versions that its client has seen.
  * @module
  */
-import { groupBy } from "../base/group_by.ts";
 import { counted } from "../base/counted.ts";
 import { type Descent, leastOf } from "./causal/descent.ts";
 import { Touches } from "./causal/touches.ts";
@@ -42,11 +41,11 @@ export function judgeKeptWrites(
 ): Violation[] {
   const touches = new Touches(history.operations);
   const collects = history.collectsTombstones === true;
-  const allByKey = groupBy(collects ? history.operations : [], ({ key }) => key);
+  const allByKey = Map.groupBy(collects ? history.operations : [], ({ key }) => key);
   const successful = history.operations.filter(({ op, outcome, version }) =>
     outcome === "ok" && (version || op === "get")
   );
-  return [...groupBy(successful, (operation) => operation.key)].flatMap(([key, operations]) => {
+  return [...Map.groupBy(successful, (operation) => operation.key)].flatMap(([key, operations]) => {
     const writes = operations.filter(({ op }) => op !== "get");
     const reads = operations.filter(({ op }) => op === "get");
     const descent = touches.descentOf(key);

@@ -6,7 +6,6 @@
  * clocks stamped the two writes, the time between them must also exceed the clock skew.
  * @module
  */
-import { groupBy } from "../base/group_by.ts";
 import { tellAfter } from "./headline.ts";
 import type { History, Operation } from "./history/history.ts";
 import { describeOperation } from "./history/operation_text.ts";
@@ -14,7 +13,7 @@ import type { Violation } from "./verdict.ts";
 
 /** Reports at most one stale get for each key. `isKept` is false for a write that may have been lost with a disk. */
 export function staleValues(history: History, isKept: (write: Operation) => boolean): Violation[] {
-  return [...groupBy(history.operations, ({ key }) => key).values()]
+  return [...Map.groupBy(history.operations, ({ key }) => key).values()]
     .filter((operations) =>
       operations.every(({ version, siblings, context }) => !version && !siblings && !context)
     )
@@ -27,7 +26,7 @@ function firstStale(
   isKept: (write: Operation) => boolean,
 ): Violation | undefined {
   const writes = operations.filter(({ op, outcome }) => op !== "get" && outcome !== "fail");
-  const byValue = groupBy(writes, ({ value }) => value);
+  const byValue = Map.groupBy(writes, ({ value }) => value);
   const pending = writes.filter((write) => write.outcome === "ok" && isKept(write)).sort((a, b) =>
     b.endedMs - a.endedMs
   );

@@ -1,5 +1,4 @@
 /** Judges a strong keyspace of a scenario, in which values may expire and gets at `ONE` may be stale. @module */
-import { groupBy } from "../base/group_by.ts";
 import { judgeSessions } from "../checker/causal/sessions.ts";
 import type { History, Operation } from "../checker/history/history.ts";
 import { judgeLinearizability } from "../checker/register/linearizability.ts";
@@ -49,7 +48,7 @@ function isGetAtOne({ op, level }: Step): boolean {
  * every disk.
  */
 export function withoutGetsAtOne(history: History, load: StrongLoad): History {
-  const getsAtOne = groupBy(load.steps.filter(isGetAtOne), ({ key }) => String(key));
+  const getsAtOne = Map.groupBy(load.steps.filter(isGetAtOne), ({ key }) => String(key));
   // Look up the level in the client's steps. An operation records only how many replicas its level required, and that
   // number is also 1 for a linearizable get in a keyspace with a single copy.
   const isAtOne = ({ op, key, required, client }: Operation): boolean =>
@@ -90,7 +89,7 @@ function expiriesOf(
   operations: readonly Operation[],
   { steps, earlyMsMax, drift = 0 }: StrongLoad,
 ): Expiries {
-  const expiring = groupBy(steps.filter(({ ttlMs }) => ttlMs > 0), ({ key }) => String(key));
+  const expiring = Map.groupBy(steps.filter(({ ttlMs }) => ttlMs > 0), ({ key }) => String(key));
   const due = operations.filter(({ op, outcome }) => op !== "get" && outcome !== "fail").flatMap((put) => {
     const fitting = (expiring.get(put.key) ?? []).filter((step) => {
       const request = requestOf(step);

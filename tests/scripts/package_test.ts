@@ -151,13 +151,6 @@ require("quartet-kv/testing").RealCluster.start({ replicas: 1 }).then(async (clu
 });
 `;
 
-/** What Node 20 lacks, as far as the text of a bundle shows it. */
-const TOO_NEW = [
-  /\b(Map\.groupBy|Object\.groupBy|Promise\.withResolvers|Array\.fromAsync|Iterator\.from)\(/,
-  /\.(union|intersection|difference|symmetricDifference|isSubsetOf|isSupersetOf|isDisjointFrom)\(/,
-  /\.(keys|values|entries)\(\)\.(?!next\b)\w+\(/,
-];
-
 /** The entries in a folder of the package that refer to the npm package `deno`, directly or through their imports. */
 function entriesThatLoadDeno(folder: string): string[] {
   return Object.keys(ENTRIES).filter((entry) => {
@@ -297,13 +290,12 @@ Deno.test(
       );
     });
     await useInApplication(t, folder);
-    await t.step("the modules have one QuartetError, and use nothing that Node 20 lacks", () => {
+    await t.step("the modules have one QuartetError", () => {
       const esm = join(folder, "made", "esm");
       const lines = [...Deno.readDirSync(esm)].flatMap(({ name }) =>
         Deno.readTextFileSync(join(esm, name)).split("\n")
       );
       assertEquals(lines.filter((line) => /^var QuartetError\d* = class/.test(line)).length, 1);
-      assertEquals(lines.filter((line) => TOO_NEW.some((pattern) => pattern.test(line))), []);
     });
     await Deno.remove(folder, { recursive: true });
   },

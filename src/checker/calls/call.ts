@@ -3,7 +3,6 @@
  * it.
  * @module
  */
-import { groupBy } from "../../base/group_by.ts";
 import type { HeldVersion, Operation } from "../history/history.ts";
 import { describeOperation } from "../history/operation_text.ts";
 
@@ -104,5 +103,5 @@ export function isAcknowledged(call: Call): boolean {
 }
 
 export function byProgram(calls: readonly Call[]): Iterable<readonly Call[]> {
-  return groupBy(calls, ({ program }) => program).values();
+  return Map.groupBy(calls, ({ program }) => program).values();
 }

@@ -6,7 +6,6 @@
  * including failed writes.
  * @module
  */
-import { groupBy } from "../../base/group_by.ts";
 import { impossibleRead, tell } from "../headline.ts";
 import {
   heldVersions,
@@ -31,8 +30,8 @@ export function judgeReadValues(
 
 function writesIn(operations: readonly Operation[]): Writes {
   const writes = operations.filter(({ op, value }) => op !== "get" && value !== undefined);
-  const byKey = groupBy(writes, ({ key }) => key);
-  return new Map([...byKey].map(([key, list]) => [key, groupBy(list, ({ value }) => value!)]));
+  const byKey = Map.groupBy(writes, ({ key }) => key);
+  return new Map([...byKey].map(([key, list]) => [key, Map.groupBy(list, ({ value }) => value!)]));
 }
 
 function impossibleReads(operations: readonly Operation[], writes: Writes): Violation[] {

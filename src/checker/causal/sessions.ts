@@ -6,7 +6,6 @@
  * older version than earlier operations did. Concurrent operations are not compared.
  * @module
  */
-import { groupBy } from "../../base/group_by.ts";
 import { counted } from "../../base/counted.ts";
 import { tellAfter } from "../headline.ts";
 import type { History, Operation } from "../history/history.ts";
@@ -98,7 +97,7 @@ export function writeOrders(
   operations: readonly Operation[],
   touches: Touches,
 ): ReadonlyMap<string, WriteOrder> {
-  const demands = groupBy(sessionDemands(operations, touches), ({ later }) => later.operation.key);
+  const demands = Map.groupBy(sessionDemands(operations, touches), ({ later }) => later.operation.key);
   return new Map([...demands].map(([key, list]) => [key, new WriteOrder(list)]));
 }
 

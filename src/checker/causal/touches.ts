@@ -5,7 +5,6 @@
  * key are identified by their values, unless a value was put twice.
  * @module
  */
-import { groupBy } from "../../base/group_by.ts";
 import { compareVersions, type HistoryVersion, type Operation, touchedVersions } from "../history/history.ts";
 import { nameVersion, nameVersions } from "../history/operation_text.ts";
 import { Descent } from "./descent.ts";
@@ -36,7 +35,7 @@ export class Touches {
   #ambiguous: Operation | undefined;
 
   constructor(operations: readonly Operation[]) {
-    for (const [key, list] of groupBy(operations, ({ key }) => key)) this.#addKey(key, list);
+    for (const [key, list] of Map.groupBy(operations, ({ key }) => key)) this.#addKey(key, list);
   }
 
   /**
@@ -149,7 +148,7 @@ class Sources {
   constructor(operations: readonly Operation[]) {
     const writes = operations.filter(({ op, outcome }) => op !== "get" && outcome !== "fail");
     for (const write of writes) if (write.version) this.#byVersion.set(nameVersion(write.version), write);
-    this.#byValue = groupBy(writes, ({ value }) => value);
+    this.#byValue = Map.groupBy(writes, ({ value }) => value);
   }
 
   /** Whether several writes have this content, and no version tells them apart. */

@@ -1,5 +1,4 @@
 /** Deterministically reduces a history to a small part that still shows a violation. @module */
-import { groupBy } from "../../base/group_by.ts";
 import { hasLost } from "../register/register.ts";
 import { type Operation, touchedValues } from "./history.ts";
 
@@ -69,8 +68,8 @@ class Writers {
 
   constructor(operations: readonly Operation[]) {
     const writes = operations.filter(({ op, outcome }) => op !== "get" && outcome !== "fail");
-    this.#byContent = groupBy(writes, ({ key, value }) => contentName(key, value));
-    this.#byKey = groupBy(writes, ({ key }) => key);
+    this.#byContent = Map.groupBy(writes, ({ key, value }) => contentName(key, value));
+    this.#byKey = Map.groupBy(writes, ({ key }) => key);
   }
 
   /** Returns `some` and all writes in `all` that may have been read by `some`, directly or indirectly. */

@@ -52,7 +52,6 @@
  * and Kingsbury's Knossos.
  * @module
  */
-import { groupBy } from "../../base/group_by.ts";
 import { impossibleRead, tell, tellAfter } from "../headline.ts";
 import type { History, Operation } from "../history/history.ts";
 import { smallestWrong, withWriters } from "../history/minimal.ts";
@@ -77,7 +76,7 @@ export function judgeLinearizability(
   stepsMax: number = STEPS_MAX,
 ): Judgement {
   const budget = { steps: stepsMax };
-  const keys = groupBy(operations, ({ key }) => key);
+  const keys = Map.groupBy(operations, ({ key }) => key);
   const wrong: { readonly atMs: number; readonly operations: readonly Operation[] }[] = [];
   let unknownCount = 0;
   let firstUnknown = "";

@@ -1,5 +1,4 @@
 /** Logs each edit of the cluster file that has no effect, once, with the reason and a way out. @module */
-import { groupBy } from "../../base/group_by.ts";
 import { type ClusterTable, configOf } from "../../config/agreed.ts";
 import { type Edit, editsText, placingEdits, unmetEdits, withEdits } from "../../config/edits.ts";
 import { problemsText } from "../../config/table.ts";
@@ -34,7 +33,7 @@ export class IgnoredEdits {
         "use quartet client setting, keyspace or member, or apply for the whole file",
       ];
     const reasonOf = (edit: Edit): string => reasonFor(edit, { content, open, ignored });
-    for (const [reason, edits] of groupBy(ignored, reasonOf)) {
+    for (const [reason, edits] of Map.groupBy(ignored, reasonOf)) {
       this.#log.write("warn", `the ${source} (${editsText(edits)}) is ignored, because ${reason}; ${wayOut}`);
     }
   }

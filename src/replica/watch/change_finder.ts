@@ -4,7 +4,6 @@
  * builds an index that these watches share.
  * @module
  */
-import { groupBy } from "../../base/group_by.ts";
 import { WATCH_CHANGES_MAX } from "../../protocol/limits.ts";
 import type { KeptChange, WatchHistory } from "./history.ts";
 import { type Wanted, wants } from "./waiting.ts";
@@ -57,7 +56,7 @@ export class ChangeFinder {
   #indexFor({ isPrefix, storeKey }: Wanted): Index | undefined {
     const length = isPrefix ? storeKey.length : Infinity;
     if (this.#passedCount > this.#passedMax) {
-      const groups = groupBy(this.#history.after(0), (change) => change.storeKey.slice(0, length));
+      const groups = Map.groupBy(this.#history.after(0), (change) => change.storeKey.slice(0, length));
       this.#indexes.set(length, { revision: this.#history.revision, groups });
       this.#passedCount = 0;
     }

@@ -1,5 +1,4 @@
 /** Models the expiry of values as writes and reads, which are all that the checkers know. @module */
-import { groupBy } from "../../base/group_by.ts";
 import {
   compareVersions,
   type FinalState,
@@ -44,11 +43,11 @@ export class Expiries {
     expiries: readonly Expiry[],
     increments: ReadonlySet<Operation>,
   ) {
-    this.#operations = groupBy(operations, ({ key }) => key);
+    this.#operations = Map.groupBy(operations, ({ key }) => key);
     const lifetimes = expiries.map((each) =>
       lifetimeOf(each, this.#operations.get(each.put.key)!, increments)
     );
-    this.#lifetimes = groupBy(lifetimes, ({ put }) => put.key);
+    this.#lifetimes = Map.groupBy(lifetimes, ({ put }) => put.key);
   }
 
   /**

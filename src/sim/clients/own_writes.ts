@@ -1,5 +1,4 @@
 /** Checks that a client which keeps to one replica reads its own writes, without a session. @module */
-import { groupBy } from "../../base/group_by.ts";
 import { compareVersions, type History, type Operation } from "../../checker/history/history.ts";
 import { describeOperation } from "../../checker/history/operation_text.ts";
 import type { Violation } from "../../checker/verdict.ts";
@@ -14,7 +13,7 @@ export function judgeOwnWrites(
   ttls: ReadonlyMap<string, number>,
 ): Violation[] {
   const succeeded = operations.filter(({ outcome }) => outcome === "ok");
-  const groups = groupBy(succeeded, ({ client, coordinator, key }) => `${client} ${coordinator} ${key}`);
+  const groups = Map.groupBy(succeeded, ({ client, coordinator, key }) => `${client} ${coordinator} ${key}`);
   const violations: Violation[] = [];
   for (const group of groups.values()) {
     let written: Operation | undefined;

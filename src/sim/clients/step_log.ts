@@ -1,6 +1,5 @@
 /** Records what became of the steps of a scenario, to tell its author which of them had no effect. @module */
 import type { Result } from "../../base/failure.ts";
-import { groupBy } from "../../base/group_by.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Scenario, Step } from "../scenario/scenario.ts";
@@ -34,7 +33,7 @@ export class StepLog {
     });
     // Group invalid keys regardless of their number, because a load may have the same problem with thousands of
     // keys.
-    const groups = groupBy(idle, ({ problem }) => problem.replace(/^(was invalid: key) \d+/, "$1"));
+    const groups = Map.groupBy(idle, ({ problem }) => problem.replace(/^(was invalid: key) \d+/, "$1"));
     return [...groups.values()].map(([first, ...others]) => {
       const { step: { op, client, atMs }, problem } = first!;
       const more = others.length > 0 ? ` (and ${others.length} more like it)` : "";

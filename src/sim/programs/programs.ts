@@ -3,7 +3,6 @@
  * library.
  * @module
  */
-import { groupBy } from "../../base/group_by.ts";
 import type { Call } from "../../checker/calls/call.ts";
 import type { Operation } from "../../checker/history/history.ts";
 import { describeOperation } from "../../checker/history/operation_text.ts";
@@ -192,7 +191,7 @@ export class Programs {
   callAgain(): void {
     if (this.#options.profile.counters) this.#checkCounter();
     const { keyspaces } = this.#options.config();
-    for (const [client, own] of groupBy(this.#steps, ({ client }) => client)) {
+    for (const [client, own] of Map.groupBy(this.#steps, ({ client }) => client)) {
       const lasts = new Map(own.filter(({ ttlMs }) => ttlMs === 0).map((step) => [step.keyspace, step]));
       const steps = [...lasts.values()].flatMap(({ keyspace, key }): Step[] => {
         const mode = keyspaces.get(keyspace)?.mode;

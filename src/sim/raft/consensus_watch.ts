@@ -8,7 +8,6 @@
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
-import { groupBy } from "../../base/group_by.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { VoterState } from "../../consensus/register.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -111,7 +110,7 @@ export class ConsensusWatch {
     const { id, report } = started;
     const own = writes.filter(({ key }) => key[0] === "r");
     if (own.length === 0) return;
-    for (const [keyspace, batch] of groupBy(own, ({ key }) => keyspaceOf(key))) {
+    for (const [keyspace, batch] of Map.groupBy(own, ({ key }) => keyspaceOf(key))) {
       const write = (): void => batch.forEach((each) => this.#put(id, each));
       const disk = this.#diskOf(id, keyspace);
       const { appliedIndex } = disk;

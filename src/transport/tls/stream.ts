@@ -200,9 +200,7 @@ function isReadable(certificate: Certificate, trust: Trust): Promise<boolean> {
 async function isServed(cert: string, key: string, trust: Trust): Promise<boolean> {
   const context = attempt(() => createSecureContext({ cert, key }));
   if (context === undefined) return false;
-  // Do not use `Promise.withResolvers` here, because the npm package must also run on Node 20, which lacks it.
-  let resolve: (firstByte?: number) => void;
-  const promise = new Promise<number | undefined>((settle) => resolve = settle);
+  const { promise, resolve } = Promise.withResolvers<number | void>();
   const ports = { onData(): void {}, onSecure(): void {}, onEnd: (): void => resolve() };
   const server = new TlsStream({ context }, {
     ...ports,
