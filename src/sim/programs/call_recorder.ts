@@ -52,6 +52,9 @@ export type Circumstances = Pick<
   "limitMs" | "hasDefaultLimit" | "pausedMs" | "standstills" | "abortedMs" | "cutOff"
 >;
 
+/** Called when a call has ended. */
+export type OnEnded = (operation: Operation, attempts: Pick<OpenCall, "hasMetClockSkew">) => void;
+
 export class CallRecorder {
   readonly calls: Call[] = [];
   readonly #options: RecorderOptions;
@@ -75,7 +78,7 @@ export class CallRecorder {
   begin(
     step: Step,
     circumstances: () => Circumstances,
-    done: (operation: Operation) => void,
+    done: OnEnded,
   ): { readonly request: KeyRequest; readonly end: (answer: ReplyResult) => void } {
     const { program, hasSession, record } = this.#options;
     const { keyspace, op } = step;
@@ -102,7 +105,7 @@ export class CallRecorder {
       this.calls.push({ program, keyspace, operation, isQueued, hasSteps, ...observed, ...circumstances() });
       const isUntold = mode === "eventual" && this.#mayHideTombstone(step, operation);
       if (!isUntold && !hasSteps) record(keyspace, operation);
-      done(operation);
+      done(operation, open);
     });
     return { request, end };
   }

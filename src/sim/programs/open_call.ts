@@ -19,6 +19,7 @@ export class OpenCall {
   #sentMs = Infinity;
   #isRaised = false;
   #hasFallenBack = false;
+  #hasMetClockSkew = false;
   /** The requests that carry this call, and have neither a reply nor a definite failure. */
   readonly #unsettled = new Set<Sent>();
 
@@ -45,7 +46,14 @@ export class OpenCall {
     return [...this.#unsettled][0]?.replica;
   }
 
+  /** Whether a replica has refused an attempt of this call with `clock_skew`. */
+  get hasMetClockSkew(): boolean {
+    return this.#hasMetClockSkew;
+  }
+
   onAnswer(sent: Sent, answer: Result<unknown, Failure>): void {
+    const isSkewed = !answer.ok && answer.failure.code === "clock_skew";
+    this.#hasMetClockSkew ||= isSkewed && this.#unsettled.has(sent);
     if (answer.ok || isDefinite(answer.failure)) this.#unsettled.delete(sent);
   }
 

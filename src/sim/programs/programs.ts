@@ -223,8 +223,11 @@ export class Programs {
 
   #expectSuccess(program: Program | undefined, [step, ...rest]: readonly Step[]): void {
     if (step === undefined) return;
-    program?.call(step, (operation) => {
+    program?.call(step, (operation, { hasMetClockSkew }) => {
       if (!UNREACHABLE.includes(operation.code ?? "")) return this.#expectSuccess(program, rest);
+      // A balancer may keep choosing a replica whose clock is ahead, until too little of the call's time is left.
+      const wasHeldUp = hasMetClockSkew && this.#options.balancer !== undefined;
+      if (operation.code === "timeout" && wasHeldUp) return this.#expectSuccess(program, rest);
       if (operation.code === "unavailable" && operation.coordinator === "" && program.mayBeStranded) return;
       this.#options.world.violate(
         "calm_call",

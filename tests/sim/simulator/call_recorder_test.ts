@@ -4,7 +4,7 @@ import { fail, ok } from "../../../src/base/failure.ts";
 import type { Operation } from "../../../src/checker/history/history.ts";
 import { type ClusterConfig, parseClusterConfig } from "../../../src/config/cluster.ts";
 import type { Receipt } from "../../../src/protocol/reply.ts";
-import { CallRecorder } from "../../../src/sim/programs/call_recorder.ts";
+import { CallRecorder, type OnEnded } from "../../../src/sim/programs/call_recorder.ts";
 import { StoredWrites } from "../../../src/sim/programs/stored_writes.ts";
 import { stepOf } from "../../../src/sim/scenario/draw_expiry.ts";
 import { EventQueue } from "../../../src/sim/world/event_queue.ts";
@@ -62,10 +62,9 @@ for (const moment of ["begins", "is sent"]) {
   });
 }
 
-Deno.test("A put that fails as definite is reported if one of its requests is unanswered", () => {
+function recorderWith(report: (replica: string) => void): CallRecorder {
   const config = configWith({});
-  const reports: string[] = [];
-  const recorder = new CallRecorder({
+  return new CallRecorder({
     program: 1,
     hasSession: false,
     stored: new StoredWrites(new EventQueue(), () => undefined),
@@ -73,15 +72,24 @@ Deno.test("A put that fails as definite is reported if one of its requests is un
     config: () => config,
     configs: [config],
     record(): void {},
-    report: (replica) => reports.push(replica),
+    report,
   });
+}
+
+function beginPut(recorder: CallRecorder, value: string, done: OnEnded): ReturnType<CallRecorder["begin"]> {
+  return recorder.begin(
+    { ...stepOf("main", "ann"), op: "put", value, atMs: 0, client: 1 },
+    () => ({ limitMs: 1000, hasDefaultLimit: false, pausedMs: 0, standstills: [] }),
+    done,
+  );
+}
+
+Deno.test("A put that fails as definite is reported if one of its requests is unanswered", () => {
+  const reports: string[] = [];
+  const recorder = recorderWith((replica) => reports.push(replica));
   const refusal = fail({ code: "unavailable", message: "too few replicas" } as const);
   const put = (value: string, silent: readonly string[]): void => {
-    const { request, end } = recorder.begin(
-      { ...stepOf("main", "ann"), op: "put", value, atMs: 0, client: 1 },
-      () => ({ limitMs: 1000, hasDefaultLimit: false, pausedMs: 0, standstills: [] }),
-      () => {},
-    );
+    const { request, end } = beginPut(recorder, value, () => {});
     for (const replica of silent) recorder.onSend({ request, replica });
     recorder.onSend({ request, replica: "r1" })(refusal);
     end(refusal);
@@ -90,4 +98,19 @@ Deno.test("A put that fails as definite is reported if one of its requests is un
   assertEquals(reports, []);
   put("milk", ["r2"]);
   assertEquals(reports, ["r2"]);
+});
+
+Deno.test("A call has met a clock skew only if one of its own requests was refused for it", () => {
+  const recorder = recorderWith(() => {});
+  const met: Record<string, boolean> = {};
+  const codes = ["clock_skew", "unavailable"] as const;
+  const puts = codes.map((code) => ({
+    code,
+    ...beginPut(recorder, code, (_, { hasMetClockSkew }) => met[code] = hasMetClockSkew),
+  }));
+  for (const { code, request } of puts) {
+    recorder.onSend({ request, replica: "r1" })(fail({ code, message: "refused" }));
+  }
+  for (const { end } of puts) end(fail({ code: "timeout", message: "no answer" }));
+  assertEquals(met, { clock_skew: true, unavailable: false });
 });
