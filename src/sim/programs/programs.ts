@@ -225,7 +225,8 @@ export class Programs {
     if (step === undefined) return;
     program?.call(step, (operation, { hasMetClockSkew }) => {
       if (!UNREACHABLE.includes(operation.code ?? "")) return this.#expectSuccess(program, rest);
-      // A balancer may keep choosing a replica whose clock is ahead, until too little of the call's time is left.
+      // Excuse a timeout that follows `clock_skew`, because a load balancer may keep choosing the replica whose clock
+      // is ahead, and so use up the call's time limit.
       const wasHeldUp = hasMetClockSkew && this.#options.balancer !== undefined;
       if (operation.code === "timeout" && wasHeldUp) return this.#expectSuccess(program, rest);
       if (operation.code === "unavailable" && operation.coordinator === "" && program.mayBeStranded) return;
