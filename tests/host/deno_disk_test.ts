@@ -154,10 +154,11 @@ Deno.test("missing parent directories are created durably too", async () => {
     const [deep, parent] = [join(directory, ".."), join(directory, "..", "..")];
     const synced: string[] = [];
     const sync = (path: string): Promise<void> => Promise.resolve(void synced.push(path));
+    const expected = isWindows ? [directory] : [parent, deep];
     await makeDirectory(directory, sync);
-    assertEquals(synced, [parent, deep]);
+    assertEquals(synced, expected);
     await makeDirectory(directory, sync);
-    assertEquals(synced.length, 2);
+    assertEquals(synced, expected);
   });
 });
 

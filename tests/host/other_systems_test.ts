@@ -2,7 +2,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { join } from "@std/path";
 import { Draft } from "../../src/backup/files/draft.ts";
-import { DenoDisk } from "../../src/host/deno_disk.ts";
+import { DenoDisk, makeDirectory } from "../../src/host/deno_disk.ts";
 import { DiskError } from "../../src/host/disk_error.ts";
 import { pickPlaces, placesWithin } from "../../src/host/open_files.ts";
 import { commandThat, imitate } from "../harness/imitated_system.ts";
@@ -17,6 +17,19 @@ function failing<A extends unknown[], R>(
     if (count-- > 0) throw error;
     return real(...args);
   };
+}
+
+/** A `Deno.open` for directories that, as on Windows, syncs only with write access. It appends to `synced`. */
+function openingAsWindows(synced: string[]): unknown {
+  return (path: string, { write }: Deno.OpenOptions) =>
+    Promise.resolve({
+      sync(): Promise<void> {
+        if (!write) return Promise.reject(new Error("Access is denied. (os error 5)"));
+        synced.push(path);
+        return Promise.resolve();
+      },
+      [Symbol.dispose](): void {},
+    });
 }
 
 /** Runs a test on a disk with the file `a`. Pauses take no time. */
@@ -39,12 +52,33 @@ Deno.test("On Windows renames and removals wait for a virus scanner", () =>
       rename: failing(Deno.rename, { count: 3, number: 5 }),
       remove: failing(Deno.remove, { count: 3, number: 32 }),
       renameSync: failing(Deno.renameSync, { count: 1, number: 32 }),
+      open: openingAsWindows([]),
     });
     await disk.rename("a", "b");
     await disk.remove("b");
     using draft = Draft.for(join(disk.directory, "backup"));
     await draft.publish();
     assertEquals(await disk.list(), ["backup"]);
+  }));
+
+Deno.test("On Windows a replica and a backup sync their directory", () =>
+  withDisk(async (disk) => {
+    const synced: string[] = [];
+    using _system = imitate("windows", { open: openingAsWindows(synced) });
+    await disk.syncDirectory();
+    assertEquals(synced, [disk.directory]);
+    using draft = Draft.for(join(disk.directory, "backup"));
+    await draft.publish();
+    assertEquals(synced.length, 2);
+  }));
+
+Deno.test("On Windows a new directory is synced without write access to its parent", () =>
+  withDisk(async (disk) => {
+    const synced: string[] = [];
+    using _system = imitate("windows", { open: openingAsWindows(synced) });
+    const directory = join(disk.directory, "data", "r1");
+    await makeDirectory(directory);
+    assertEquals(synced, [directory]);
   }));
 
 Deno.test("A rename fails if Windows keeps refusing it, and at once for other errors and on other systems", () =>
