@@ -95,17 +95,19 @@ ${more.join("\n")}
 /** Runs `quartet` without a known subcommand, and returns the exit code. */
 export function topCommand(args: readonly string[]): number {
   const unknownFlags: string[] = [];
+  const firstWord: string[] = [];
   const flags = parseArgs(args, {
     boolean: ["help", "version"],
-    string: ["_"],
     alias: { h: "help", V: "version" },
     stopEarly: true,
     unknown: (arg, key) => {
-      if (key !== undefined) unknownFlags.push(arg);
-      return key === undefined;
+      // Keep the first word here, because `parseArgs` would turn `007` into a number. It leaves later words alone.
+      if (key === undefined) firstWord.push(arg);
+      else unknownFlags.push(arg);
+      return false;
     },
   });
-  const [word, about] = [...flags.help ? ["help"] : [], ...flags._.map(String)];
+  const [word, about] = [...flags.help ? ["help"] : [], ...firstWord, ...flags._.map(String)];
   const output = new Output({ isJson: false });
   // Print the version unless the command line begins with an unknown flag. Later arguments are ignored, as in
   // `quartet client --version --json`.

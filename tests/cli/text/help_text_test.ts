@@ -115,6 +115,9 @@ Deno.test("quartet takes each spelling of help and version, and refuses other fl
     [["--json", "--version"], 'unknown subcommand "--json"'],
     [["--help", "--all"], 'unknown subcommand "--all"'],
     [["-----BEGIN PRIVATE KEY-----\nSECRET"], 'unknown subcommand "-----BEGIN PRIVATE …"'],
+    [["-_"], 'unknown subcommand "-_"'],
+    [["--_=x"], 'unknown subcommand "--_=x"'],
+    [["--help", "007"], 'no help page for "007"'],
     [["--", "client"], 'unknown subcommand "--"'],
   ] as const;
   for (const [args, text] of refusals) {
