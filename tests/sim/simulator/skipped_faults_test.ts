@@ -96,3 +96,28 @@ Deno.test("No disk is lost while a strong keyspace is still growing from a singl
   assertEquals(nemesis.diskLosses, [{ replica: "r1", atMs: 12_000 }]);
   assertEquals(nemesis.skipped.map(({ reason }) => reason), ["main was moving, and had too few copies"]);
 });
+
+Deno.test("A strong keyspace with one copy that stays in place does not protect a disk during another move", async () => {
+  const keyspace = { main: { replication: 3 }, ledger: { mode: "strong", replication: 1 } };
+  const scenario = parseScenario({
+    name: "staying",
+    seed: 1,
+    cluster: { replicas: 4, keyspace },
+    load: { keyspace: "main" },
+    change: [{ keyspace: { main: { replication: 4 } } }],
+    fault: [
+      // The partition keeps the move in its first step.
+      { kind: "partition", at_ms: 1000, for_ms: 3000, replicas: ["r4"] },
+      { kind: "move", at_ms: 1500, change: 1 },
+      { kind: "wipe", at_ms: 3000, for_ms: 100, replicas: ["r3"] },
+    ],
+  });
+  assert(scenario.ok, JSON.stringify(scenario));
+  const { nemesis, replicas, world } = new SimRun(scenario.value);
+  for (const replica of replicas) replica.start();
+  nemesis.start(scenario.value.faults);
+  await world.runUntil(3100);
+  assertEquals(replicas[0]!.config.keyspaces.get("main")!.next?.replication, 4);
+  assertEquals(nemesis.skipped, []);
+  assertEquals(nemesis.diskLosses, [{ replica: "r3", atMs: 3000 }]);
+});
