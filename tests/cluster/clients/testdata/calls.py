@@ -644,9 +644,12 @@ class Failover(Case):
         self.fails_with("no_leader", kv.get, self.key)
         kv.timeout = 600
         until(lambda: "fail_fast" in str(self.fails_with("no_leader", kv.get, self.key)))
-        for call in (lambda: kv.put(self.key, "v"), kv.watch, lambda: len(kv.cache()), lambda: kv.batch(puts("k"))):
+        for call in (lambda: kv.put(self.key, "v"), kv.watch, lambda: kv.batch(puts("k"))):
             self.fails_with("no_leader", call)
         self.assertEqual({path.rpartition("/")[2] for path, _ in relay.requests}, {"keys"})
+        # Read the cache only now, because its thread tries to load the keys even during an outage.
+        self.fails_with("no_leader", len, kv.cache())
+        until(lambda: relay.bodies("/watch"))
         is_down = False
         until(lambda: kv.increment(self.key) == 1)
         kv.close()
