@@ -10,7 +10,7 @@ import {
 /** Minimum number of client connections over the wire protocol. The same minimum holds for HTTP. */
 const CLIENTS_MIN = 4;
 
-/** Limit on sockets, including closed sockets that linger until the other side closes them too. Each takes a few KB. */
+/** Limit on sockets, including those of dismissed connections, which are still closing. Each takes a few KB. */
 const SOCKETS_MAX = 4 * CONNECTIONS_MAX;
 
 /**
@@ -30,10 +30,7 @@ export interface FilesNeed {
 export interface Places {
   readonly wire: number;
   readonly http: number;
-  /**
-   * Limit on all sockets of the wire protocol. Closed sockets linger in the system until the other side
-   * closes them too.
-   */
+  /** Limit on all sockets of the wire protocol, including those of dismissed connections. */
   readonly sockets: number;
 }
 
@@ -64,7 +61,7 @@ export function filesNeeded(need: FilesNeed): number {
  * Derives connection limits from a limit on open files; undefined if the limit is too low for even a few clients.
  *
  * Under a low limit, active wire connections get only a third of the file descriptors that are left for the wire
- * protocol. Another third is for the sockets of closed connections, which linger until the other side closes them too.
+ * protocol. Another third is for dismissed connections, which stay open until they have told their client.
  * The last third is for connections beyond the limit, which stay open until they are refused.
  */
 export function placesWithin(filesMax: number, { peerCount, hasHttp }: FilesNeed): Places | undefined {

@@ -87,8 +87,6 @@ export class TcpTransport {
   readonly #connections = new Set<InboundConnection>();
   /** Connections that were accepted beyond the connection limit, in the order of arrival. */
   readonly #beyond = new Set<InboundConnection>();
-  /** Connections that were closed, but whose sockets are still open in the operating system. */
-  readonly #lingering = new Set<InboundConnection>();
   readonly #room: ConnectionRoom;
   /** Limit on the connections in `#beyond`. */
   readonly #beyondMax: number;
@@ -205,11 +203,6 @@ export class TcpTransport {
   /** Number of open incoming connections. */
   get connectionCount(): number {
     return this.#connections.size;
-  }
-
-  /** Number of connections that were closed, but whose sockets are still open in the operating system. */
-  get lingeringCount(): number {
-    return this.#lingering.size;
   }
 
   /** Number of characters queued on the link to each peer. */
@@ -374,7 +367,7 @@ export class TcpTransport {
     const refusal = this.#options.checkConnection?.({ remote: socket.remoteAddr, local: socket.localAddr });
     if (refusal !== undefined) return this.#track(this.#keepOut(socket, refusal));
     const { socketsMax = 2 * this.#room.usualMax + CONNECTIONS_BEYOND_MAX } = this.#options;
-    const socketCount = this.#connections.size + this.#room.dismissed.size + this.#lingering.size;
+    const socketCount = this.#connections.size + this.#room.dismissed.size;
     if (this.#isStopping || socketCount >= socketsMax) return this.#turnAway(socket);
     const isFull = this.#connections.size - this.#beyond.size >= this.#room.max && !this.#room.makeRoom();
     // If too many connections were already accepted beyond the connection limit, close the oldest of them. A peer
@@ -393,10 +386,7 @@ export class TcpTransport {
     this.#track(this.#serve(connection, isFull));
   }
 
-  /**
-   * Sends an error and closes the connection, without ever reading from it. In Deno 2.8 a pending read would keep the
-   * socket open after `close`.
-   */
+  /** Sends an error and closes the connection, without reading from it. */
   #turnAway(socket: Deno.TcpConn): void {
     this.counters.refused++;
     const line = encodeText(`${encodeReply(null, fail(this.#room.fullFailure))}\n`);
@@ -443,7 +433,6 @@ export class TcpTransport {
       this.#connections.delete(connection);
       this.#beyond.delete(connection);
       this.#room.dismissed.delete(connection);
-      if (connection.isLingering) this.#lingering.add(connection);
       this.#unflushed.delete(connection);
       if (this.#inboundPeers.get(connection.peerId) === connection) {
         this.#inboundPeers.delete(connection.peerId);
@@ -470,7 +459,6 @@ export class TcpTransport {
       get lineBytesMax() {
         return options().config.settings.lineBytesMax;
       },
-      denoVersion: Deno.version.deno,
       turns: this.turns,
       get faults() {
         return options().faults;
@@ -574,7 +562,6 @@ export class TcpTransport {
       this.#noteSecret(connection);
     }
     for (const connection of this.#room.dismissed) connection.sweep(nowMs);
-    for (const each of this.#lingering) if (!each.isLingering) this.#lingering.delete(each);
     for (const link of this.#links.values()) link.sweep(nowMs);
   }
 

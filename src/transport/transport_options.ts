@@ -47,7 +47,7 @@ export interface TransportOptions {
   readonly repeat?: Repeat;
   /** Limit on served connections: at most `CONNECTIONS_MAX`, and less if the process may open fewer files. */
   readonly connectionsMax?: number;
-  /** Limit on sockets, including those that were closed but are still open in the operating system. */
+  /** Limit on sockets, including those of dismissed connections, which are still closing. */
   readonly socketsMax?: number;
   /** Limit on memory held for clients; by default and at most `CLIENTS_HELD_BYTES_MAX`. */
   readonly heldBytesMax?: number;

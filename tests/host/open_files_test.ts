@@ -9,7 +9,7 @@ import {
   MEMBERS_MAX,
 } from "../../src/protocol/limits.ts";
 
-Deno.test("Open, lingering and refused connections leave room for the files of a replica", () => {
+Deno.test("Open, dismissed and refused connections leave room for the files of a replica", () => {
   for (
     const need of [{ peerCount: 0, hasHttp: true }, { peerCount: 4, hasHttp: false }, {
       peerCount: 3,

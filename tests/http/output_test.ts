@@ -43,14 +43,14 @@ Deno.test("Bytes leave in order, in pieces of at most 64 KiB, one at a time, sma
   assertEquals([pieces.length, socket.output.bytes, socket.sentCount], [5, 0, 5]);
 });
 
-Deno.test("The memory of a failed write is freed, although the socket keeps it", () => {
+Deno.test("A failed write drops the rest of the output", () => {
   for (const [length, isCleared] of [[10, true], [200_000, true], [10, false], [200_000, false]] as const) {
     const socket = new FakeSocket();
     socket.output.write(numbered(length));
-    const { piece, done } = socket.writes[0]!;
+    const { done } = socket.writes[0]!;
     if (isCleared) socket.output.clear();
     done(new Error("broken pipe"));
-    assertEquals([piece.length, piece.buffer.byteLength, socket.output.bytes], [0, 0, 0]);
+    assertEquals(socket.output.bytes, 0);
     assertEquals([socket.writes.length, socket.sentCount], [1, 0]);
   }
 });

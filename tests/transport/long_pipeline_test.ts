@@ -3,7 +3,6 @@ import { assertMatch, assertRejects } from "@std/assert";
 import { createSecureContext } from "node:tls";
 import { eventually } from "../../src/testing/eventually.ts";
 import { LineChannel } from "../../src/transport/connection/line_channel.ts";
-import { closeCancelsWrite } from "../../src/transport/connection/pending_write.ts";
 import { generateSecret } from "../../src/transport/secret_proof.ts";
 import { authorityCertificate, replicaCertificate } from "../../src/transport/tls/issue.ts";
 import { AcceptedSocket } from "../../src/transport/tls/sockets.ts";
@@ -12,7 +11,6 @@ import { EchoServer, encodeRequest, RawHttp } from "../http/raw_http.ts";
 /** More than the buffers of a connection hold. */
 const FLOOD = "x".repeat(24 * 1024 * 1024);
 const RESET = /ConnectionReset|BrokenPipe/;
-const CANCELS_WRITE = closeCancelsWrite(Deno.version.deno);
 const secret = generateSecret();
 const authority = await authorityCertificate(secret);
 const issued = await replicaCertificate(secret, { id: "r1", hosts: ["127.0.0.1"], nowMs: Date.now() });
@@ -36,7 +34,6 @@ for (const kind of ["TCP", "TLS"]) {
     const channel = new LineChannel(new AcceptedSocket(await listener.accept(), context, () => {}), {
       lineBytesMax: 1024,
       readBytesMax: 1024,
-      unblocksSender: !CANCELS_WRITE,
       onChange(): void {},
       halt: reportError,
     });
@@ -48,13 +45,8 @@ for (const kind of ["TCP", "TLS"]) {
     channel.flush();
     await eventually(() => channel.stalledMs(performance.now()) > 100, { withinMs: 10_000, what: "a stall" });
     channel.close("test");
-    if (CANCELS_WRITE) {
-      // The reset shows that the socket is freed.
-      assertMatch((await assertRejects(() => sendFlood(client), Error)).name, RESET);
-    } else {
-      // If the pending write ends after all, the connection is reset.
-      await sendFlood(client).catch((error) => assertMatch(error.name, RESET));
-    }
+    // The reset shows that the socket is freed.
+    assertMatch((await assertRejects(() => sendFlood(client), Error)).name, RESET);
     await client.ended();
   });
 

@@ -22,7 +22,6 @@ export class ClientSocket {
     this.#socket = socket;
     this.#context = context;
     this.#listener = listener;
-    stopReadingOnDestroy(socket);
     socket.on("data", (piece: Uint8Array) => this.#onData(piece));
     socket.on("end", () => this.#tls === undefined ? listener.onEnd() : this.#tls.feed(null));
     // A socket error ends only this connection.
@@ -74,17 +73,4 @@ export class ClientSocket {
     if (this.#tls === undefined) this.#listener.onData(piece);
     else this.#tls.feed(piece);
   }
-}
-
-/**
- * Makes a socket stop reading before it is destroyed. Deno 2.8.3 never frees a socket that is destroyed while it
- * reads (denoland/deno#35876), which leaks 2.4 kB for each connection. The hook is in `_destroy` because a socket
- * also destroys itself, for example after a failed write.
- */
-function stopReadingOnDestroy(socket: Socket & { _handle?: { readStop?(): void } | null }): void {
-  const destroy = socket._destroy;
-  socket._destroy = (error, done) => {
-    socket._handle?.readStop?.();
-    destroy.call(socket, error, done);
-  };
 }

@@ -50,10 +50,7 @@ export class Output {
     return this.#sentMs;
   }
 
-  /**
-   * Queues bytes for sending. Requires: the caller never changes the bytes, and no other array shares their
-   * buffer.
-   */
+  /** Queues bytes for sending. Requires: the caller never changes the bytes. */
   write(bytes: Uint8Array): void {
     if (this.#bytes === 0) this.#sentMs = this.#nowMs();
     this.#bytes += bytes.length;
@@ -72,11 +69,8 @@ export class Output {
     this.#isWriting = true;
     this.#socket.write(piece, (error) => {
       this.#isWriting = false;
-      if (error) {
-        freeMemory(piece);
-        // The socket reports the error to the connection, which closes.
-        return this.clear();
-      }
+      // The socket reports an error to the connection, which closes.
+      if (error) return this.clear();
       // The output was cleared in the meantime.
       if (this.#bytes === 0) return;
       this.#bytes -= piece.length;
@@ -130,12 +124,4 @@ export class Output {
     }
     return joined;
   }
-}
-
-/**
- * Frees the memory of a piece. Why: `node:net` in Deno 2.8.3 keeps the bytes of a failed write forever, so
- * clients that request large values and disconnect would fill the memory.
- */
-function freeMemory(piece: Uint8Array): void {
-  if (piece.buffer instanceof ArrayBuffer) piece.buffer.transfer(0);
 }

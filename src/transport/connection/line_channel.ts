@@ -4,6 +4,7 @@
  * @module
  */
 import { TextEncoder } from "node:util";
+import { attempt } from "../../base/attempt.ts";
 import { BYTES_PER_UNIT_MAX } from "../../base/bytes.ts";
 import { LineSplitter } from "../codec/ndjson.ts";
 import { type Input, type LineFaults, type Obstacle, Obstruction } from "./obstruction.ts";
@@ -18,6 +19,7 @@ export interface Socket {
   /** Returns the number of bytes written. */
   write(bytes: Uint8Array): Promise<number>;
   closeWrite(): Promise<void>;
+  /** Frees the socket, and ends a pending read or write. */
   close(): void;
 }
 
@@ -28,12 +30,6 @@ export interface ChannelOptions {
   readonly readBytesMax: number;
   /** Schedules large writes fairly among connections. If absent, writes never wait for other connections. */
   readonly outputTurns?: OutputTurns;
-  /**
-   * Whether `close` keeps reading and discarding input while a write is pending, so that a client that sends before it
-   * reads does not hang. Set it only if the socket cannot cancel a write, because a client that neither sends nor reads
-   * then keeps the socket open: see `pending_write.ts`.
-   */
-  readonly unblocksSender?: boolean;
   /** Called when output was written, when an injected fault held or dropped output, or on close. */
   onChange(): void;
   /** Stops the replica after a bug. */
@@ -98,7 +94,7 @@ export class LineChannel {
   readonly #onRead = (count: number | null): void => {
     this.#isReading = false;
     try {
-      if (this.#isClosed) return count === null ? this.#closeSocket() : this.#release();
+      if (this.#isClosed) return;
       if (this.#obstruction !== undefined) return this.#onObstructed(this.#digest(count));
       this.#received(this.#digest(count));
     } catch (cause) {
@@ -108,14 +104,12 @@ export class LineChannel {
   readonly #onWritten = (count: number): void => this.#afterWrite(count);
   readonly #onReadLost = (error: unknown): void => {
     this.#isReading = false;
-    if (this.#isClosed) this.#closeSocket();
-    else if (this.#obstruction?.hidesLoss) this.#hiddenLoss = String(error);
+    if (this.#obstruction?.hidesLoss) this.#hiddenLoss = String(error);
     else this.close(String(error));
   };
   readonly #onWriteLost = (error: unknown): void => {
     this.#writing = undefined;
-    if (this.#isClosed) this.#closeSocket();
-    else this.close(String(error));
+    this.close(String(error));
   };
   readonly #beginRead = (resolve: (input: Input) => void): void => {
     this.#received = resolve;
@@ -149,21 +143,6 @@ export class LineChannel {
   /** Memory held: the buffer for the incomplete line, and the characters of unwritten output. */
   get heldBytes(): number {
     return this.#splitter.heldBytes + this.outbox.chars;
-  }
-
-  /**
-   * Whether the socket was closed by this process, but is still open in the operating system.
-   *
-   * Why: in Deno 2.8 a pending read or write keeps the socket open until the other side reads, sends or
-   * closes.
-   */
-  get isLingering(): boolean {
-    return this.#isClosed && (this.#isReading || this.#isWriting);
-  }
-
-  /** Whether a write of the socket is pending. */
-  get #isWriting(): boolean {
-    return this.#writing !== undefined && this.#writing !== NOTHING;
   }
 
   /** The reason for the loss of the connection; empty while the connection is open. */
@@ -258,12 +237,7 @@ export class LineChannel {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#lossReason = reason;
-    // Ends the output first. Why: up to Deno 2.8 `close` neither ends a pending read nor notifies the other
-    // side.
-    this.#socket.closeWrite().catch(() => {
-      // The connection or its output has already ended.
-    });
-    this.#release();
+    attempt(() => this.#socket.close());
     this.#obstruction?.close();
     this.#obstruction = undefined;
     this.#splitter.drop();
@@ -271,20 +245,6 @@ export class LineChannel {
     this.outbox.drop();
     this.#received(LOST);
     this.#options.onChange();
-  }
-
-  /** Closes the socket of a closed channel, or first discards more input: see `unblocksSender`. */
-  #release(): void {
-    if (!this.#options.unblocksSender || !this.#isWriting) this.#closeSocket();
-    else if (!this.#isReading) this.#startRead();
-  }
-
-  #closeSocket(): void {
-    try {
-      this.#socket.close();
-    } catch {
-      // The socket is already closed.
-    }
   }
 
   /** Splits the bytes in the read buffer into lines. `count` is null at the end of input. */
@@ -354,7 +314,7 @@ export class LineChannel {
       this.#hasProgress = true;
       const bytes = this.#writing!;
       this.#writing = undefined;
-      if (this.#isClosed) return this.#closeSocket();
+      if (this.#isClosed) return;
       if (count < bytes.length) return this.#write(bytes.subarray(count));
       if (this.#texts.length > 0) return this.#continue();
       this.outbox.onWritten();

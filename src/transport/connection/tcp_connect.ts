@@ -1,5 +1,5 @@
 /** Opens a TCP connection, for replicas and clients. @module */
-import { clearTimeout, setImmediate, setTimeout } from "../../base/real_time.ts";
+import { clearTimeout, setTimeout } from "../../base/real_time.ts";
 import { isIpAddress } from "../../base/address.ts";
 import type { HostAndPort } from "../../config/cluster.ts";
 
@@ -51,16 +51,6 @@ async function connectWithHeadStart(
     clearTimeout(timer);
     signal.removeEventListener("abort", end);
   }
-}
-
-/**
- * Lets the process exit despite a pending read of this socket, which `close` does not end in Deno 2.8.
- *
- * If a timer calls `unref` just as the read completes, Deno 2.8 miscounts its pending work from then on, and exits
- * while a server still listens. That does not happen in `setImmediate`.
- */
-export function unrefSoon(socket: Pick<Deno.Conn, "unref">): void {
-  setImmediate(() => socket.unref());
 }
 
 /** The IP addresses of a name; none if it does not resolve. */

@@ -86,7 +86,7 @@ export class ScriptedReplica implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#listener.close();
-    // Avoids `close`. Why: in Deno 2.8, `close` neither ends a pending read nor notifies the other side.
+    // End only the output. Each `#serve` closes its socket once the client has closed too.
     await Promise.all([...this.#open].map((socket) => socket.closeWrite().catch(() => {})));
     await this.#serving;
   }

@@ -45,10 +45,6 @@ class MemorySocket implements Socket {
     return Promise.resolve(Math.min(bytes.length, this.#takes));
   }
 
-  get unreadCount(): number {
-    return this.#input.length;
-  }
-
   /** The result of the next read. */
   feed(input: string): void {
     this.#input.push(new TextEncoder().encode(input));
@@ -105,7 +101,6 @@ class Surroundings {
     return {
       self: secret === undefined ? self : { ...self, hmac: hmacOf(secret) },
       lineBytesMax: 70_000,
-      denoVersion: "2.8.3",
       isDraining: false,
       requiresTls: false,
       admitToken: () => ({ ok: false, failure: { code: "unauthorized", message: "no tokens" } }),
@@ -136,77 +131,10 @@ Deno.test("A client that reads nothing for thirty seconds is disconnected, and n
   const running = connection.run();
   connection.sweep(0);
   connection.sweep(29_999);
-  assert(!connection.isLingering);
+  assert(!socket.isClosed);
   connection.sweep(30_000);
-  assert(connection.isLingering);
+  assert(socket.isClosed);
   await running;
-});
-
-/** A socket whose client reads nothing, so that the first write stays pending. */
-class StalledSocket extends MemorySocket {
-  readonly #cancelsWrite: boolean;
-  readonly #cancelled = Promise.withResolvers<never>();
-
-  constructor({ cancelsWrite }: { readonly cancelsWrite: boolean }) {
-    super("", 0);
-    this.#cancelsWrite = cancelsWrite;
-  }
-
-  override read(buffer: Uint8Array): Promise<number | null> {
-    if (this.isClosed) return Promise.reject(new Deno.errors.BadResource());
-    return Promise.race([super.read(buffer), this.#cancelled.promise]);
-  }
-
-  override write(): Promise<number> {
-    return this.#cancelled.promise;
-  }
-
-  override close(): void {
-    super.close();
-    if (this.#cancelsWrite) this.#cancelled.reject(new Deno.errors.Interrupted());
-  }
-}
-
-/** Lets the client stall for thirty seconds. */
-async function dropStalled(socket: StalledSocket, denoVersion: string): Promise<InboundConnection> {
-  const connection = new InboundConnection(socket, { ...new Surroundings().context(), denoVersion });
-  const running = connection.run();
-  connection.sweep(0);
-  connection.sweep(30_000);
-  await running;
-  await settled();
-  return connection;
-}
-
-for (const version of ["2.9.5", "2.9.10", "2.10.0+1a2b3c4", "3.0.0-rc.1"]) {
-  Deno.test(`On Deno ${version}, the socket of a stalled client is freed when the client is dropped`, async () => {
-    const connection = await dropStalled(new StalledSocket({ cancelsWrite: true }), version);
-    assert(!connection.isLingering);
-  });
-}
-
-for (const version of ["2.8.3", "2.9.0"]) {
-  Deno.test(`On Deno ${version}, a dropped client can continue its pipeline after a long pause`, async () => {
-    const socket = new StalledSocket({ cancelsWrite: false });
-    const connection = await dropStalled(socket, version);
-    connection.sweep(3_600_000);
-    for (let id = 0; id < 3; id++) {
-      socket.feed(`{"id":${id},"op":"get","key":1}\n`);
-      await settled();
-    }
-    assertEquals(socket.unreadCount, 0);
-  });
-}
-
-Deno.test("A connection that is closed during a write still counts, because the write keeps its socket open", async () => {
-  const socket = new MemorySocket("not JSON\n", 0);
-  const connection = new InboundConnection(socket, new Surroundings().context());
-  const running = connection.run();
-  await settled();
-  assert(!connection.isLingering);
-  connection.close("test");
-  await running;
-  assert(connection.isLingering);
 });
 
 Deno.test("A connection without a hello is closed after ten seconds if a secret is set, otherwise never", async () => {
@@ -371,7 +299,7 @@ Deno.test("Memory held for a client is reported as it changes, and is 0 in the e
   assert(around.heldBytes > beforeBytes + 100_000);
   assertEquals(connection.heldBytes, around.heldBytes);
   connection.evict({ code: "overloaded", message: "too much" });
-  assert(connection.isLingering);
+  assert(socket.isClosed);
   assertEquals(around.heldBytes, 0);
   await running;
 });
@@ -472,23 +400,3 @@ Deno.test("Beyond the limit only status requests are answered", async () => {
   connection.close("the test ends");
   await running;
 });
-
-for (const outcome of ["resolve", "reject"] as const) {
-  Deno.test(`A client that was dropped for not reading can finish sending, until the write ${outcome}s`, async () => {
-    const socket = new MemorySocket("", 0);
-    const write = Promise.withResolvers<number>();
-    socket.write = () => write.promise;
-    const connection = new InboundConnection(socket, new Surroundings().context());
-    const running = connection.run();
-    await settled();
-    connection.sweep(0);
-    connection.sweep(30_000);
-    await running;
-    for (let piece = 0; piece < 3; piece++) socket.feed('{"id":1,"op":"get","key":"7"}\n');
-    await settled();
-    assertEquals([socket.unreadCount, socket.isClosed], [0, false]);
-    write[outcome](1);
-    await settled();
-    assert(socket.isClosed);
-  });
-}
