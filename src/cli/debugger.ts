@@ -1,7 +1,7 @@
 /**
  * Keeps Deno's debugger closed.
  *
- * From Deno 2.9.2 on, `deno run` opens a debugger on SIGUSR1, through which any local account can run code. No flag
+ * `deno run` opens a debugger on SIGUSR1, through which any local account can run code. No flag
  * or listener prevents that, so a replica ignores the signal. Other programs close the debugger after each signal
  * instead, because `lock` must receive SIGUSR1, and the commands that they run would ignore it too.
  * @module
@@ -21,7 +21,7 @@ const SIGUSR1 = { linux: 10, darwin: 30 } as const;
  * nothing if the debugger is known to be open already, as with `--inspect`.
  */
 export function keepDebuggerClosed(): void {
-  if (!opensDebugger(Deno.version.deno) || Deno.build.standalone || Deno.build.os === "windows") return;
+  if (Deno.build.standalone || Deno.build.os === "windows") return;
   const inspector = globalThis.process.getBuiltinModule("node:inspector");
   // Check for an open debugger only if the `sys` permission is granted, because `inspector.url()` would otherwise
   // prompt for it. Closing the debugger needs no permission.
@@ -34,7 +34,7 @@ export function keepDebuggerClosed(): void {
 }
 
 /**
- * Ignores SIGUSR1, which would open the debugger, or end a process whose Deno has none to open. Call this at the start
+ * Ignores SIGUSR1, which would open the debugger, or end a compiled binary, which has none to open. Call this at the start
  * of a program that runs replicas, in place of `keepDebuggerClosed`.
  */
 export function ignoreDebugSignal(): void {
@@ -45,8 +45,4 @@ export function ignoreDebugSignal(): void {
   preserveIgnoredInterrupt();
   Deno.addSignalListener("SIGUSR1", () => {});
   ignoreSignal(Deno.build.os === "darwin" ? SIGUSR1.darwin : SIGUSR1.linux);
-}
-
-export function opensDebugger(version: string): boolean {
-  return !/^(1\.|2\.[0-8]\.|2\.9\.[01]\b)/.test(version);
 }

@@ -3,33 +3,39 @@
  * @module
  */
 
-/** The error message for a Deno that is too old; undefined if `version` is supported. */
-export function denoProblem(version: string = Deno.version.deno): string | undefined {
-  if (!/^(1\.|2\.[0-7]\.)/.test(version)) return undefined;
-  return `quartet needs Deno 2.8 or later, and this is ${version}; run deno upgrade, or write npx -y deno@2.9 in place of deno`;
-}
-
 /**
- * The warning for a replica whose runtime ends every process that works long enough (denoland/deno#35126); undefined
- * from Deno 2.9 on.
+ * The oldest supported Deno. Before 2.9, Deno ends a process after 2^31 asynchronous operations, which a busy replica
+ * reaches within weeks (denoland/deno#35126). Before 2.9.5, `close` does not free a socket whose write is pending
+ * (denoland/deno#36369).
  */
-export function lifetimeWarning(version: string = Deno.version.deno): string | undefined {
-  if (!/^(1\.|2\.[0-8]\.)/.test(version)) return undefined;
-  const wayOut = Deno.build.standalone
-    ? "use a binary that was compiled with Deno 2.9 or later"
-    : "restart the replica on Deno 2.9 or later, which deno upgrade or npm install deno@2.9 installs";
-  return `Deno ${version} ends a process after 2^31 asynchronous operations, which a replica can reach in a week ` +
-    `at 1,000 calls a second; ${wayOut}`;
+export const DENO_VERSION_MIN = "2.9.6";
+
+/** The error message for a Deno that is too old; undefined if `version` is supported. */
+export function denoProblem(
+  version: string,
+  { isBinary }: { readonly isBinary: boolean },
+): string | undefined {
+  if (rankOf(version) >= rankOf(DENO_VERSION_MIN)) return undefined;
+  const wayOut = isBinary
+    ? "use a binary that was compiled with a newer Deno"
+    : "run deno upgrade, or npm install -g deno@2.9.10";
+  return `quartet needs Deno ${DENO_VERSION_MIN} or later, and this is ${version}; ${wayOut}`;
+}
+
+/** A number that orders versions. `localeCompare` could order them too, but would slow down every start. */
+function rankOf(version: string): number {
+  return version.split(".", 3).reduce((rank, part) => 1000 * rank + parseInt(part), 0);
 }
 
 /**
- * On a Deno that is too old, exits with an error if the command runs replicas from the TypeScript sources, and
- * otherwise prints a warning. A compiled binary is not checked, because it contains its own runtime.
+ * On a Deno that is too old, exits with an error if the command runs replicas, and otherwise prints a warning.
+ * A compiled binary cannot change its runtime, so it only warns, and only if it runs replicas.
  */
 export function checkDeno({ runsReplicas }: { readonly runsReplicas: boolean }): void {
-  const problem = Deno.build.standalone ? undefined : denoProblem();
-  if (problem === undefined) return;
-  const isFatal = runsReplicas && Deno.mainModule.endsWith(".ts");
+  const isBinary = Deno.build.standalone;
+  const problem = denoProblem(Deno.version.deno, { isBinary });
+  if (problem === undefined || (isBinary && !runsReplicas)) return;
+  const isFatal = runsReplicas && !isBinary;
   Deno.stderr.writeSync(new TextEncoder().encode(`${isFatal ? "error" : "warning"}: ${problem}\n`));
   if (isFatal) Deno.exit(1);
 }

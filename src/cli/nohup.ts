@@ -2,7 +2,7 @@
  * Preserves the effect of `nohup`, which starts a process with SIGHUP ignored.
  *
  * In Deno, the first listener for any signal makes an ignored SIGHUP or SIGINT fatal again, also for child processes. Node's
- * streams add such a listener on a terminal, and from 2.9.2 on Deno adds one half a second after its start. So an entry point
+ * streams add such a listener on a terminal, and Deno adds one half a second after its start. So an entry point
  * must load this module first.
  * @module
  */

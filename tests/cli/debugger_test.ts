@@ -1,24 +1,17 @@
 /** `cluster/start/signals_test.ts` shows that a replica ignores the signal. @module */
 import { assertEquals } from "@std/assert";
-import { opensDebugger } from "../../src/cli/debugger.ts";
 import { unless } from "../harness/abilities.ts";
 import { runCommand } from "../harness/processes.ts";
 
 const WHY_NOT = Deno.build.os === "windows" ? "Windows has no SIGUSR1" : undefined;
 
-Deno.test("Deno opens a debugger on SIGUSR1 from 2.9.2 on", () => {
-  const versions = ["2.8.3", "2.9.1", "2.9.2", "2.9.10", "2.10.0", "3.0.0"];
-  assertEquals(versions.filter(opensDebugger), versions.slice(2));
-});
-
 Deno.test(
   unless(WHY_NOT, "A debugger that SIGUSR1 opens is closed, and one that was open before stays"),
   async () => {
-    // The program plays the part of a newer Deno, on a port of its own.
+    // The program opens the debugger itself if Deno has not, on a port of its own.
     const program = `
     import inspector from "node:inspector";
     import { keepDebuggerClosed } from ${JSON.stringify(import.meta.resolve("../../src/cli/debugger.ts"))};
-    Object.defineProperty(Deno, "version", { value: { deno: "2.9.6" } });
     if (Deno.args[0] === "inspected") inspector.open(0);
     keepDebuggerClosed();
     Deno.addSignalListener("SIGUSR1", () => {

@@ -14,7 +14,6 @@ import { parseCertificate } from "../../src/transport/tls/certificate.ts";
 import { authorityCertificate, replicaCertificate } from "../../src/transport/tls/issue.ts";
 import { AcceptedSocket } from "../../src/transport/tls/sockets.ts";
 import { TlsStream } from "../../src/transport/tls/stream.ts";
-import { denoProblem } from "../../src/cli/deno_version.ts";
 import { derOf, Impostor } from "../harness/impostor.ts";
 
 const [OURS, THEIRS] = [generateSecret(), generateSecret()];
@@ -180,15 +179,10 @@ Deno.test("tls: a handshake that is garbage, or is given up at once, ends only i
 });
 
 Deno.test("tls: a runtime that trusts any authority is refused", () => {
-  assertStringIncludes(runtimeProblem("2.7.11")!.message, "Deno 2.8.3 or later");
-  assertEquals(["2.8.3", "2.10.0", "3.0.0"].map((version) => runtimeProblem(version)), [
+  assertStringIncludes(runtimeProblem("2.7.11")!.message, "Deno 2.9.6 or later");
+  assertEquals(["2.9.6", "2.10.0", "3.0.0"].map((version) => runtimeProblem(version)), [
     undefined,
     undefined,
     undefined,
   ]);
-});
-
-Deno.test("A Deno that is too old is told which one is needed", () => {
-  assertStringIncludes(denoProblem("2.7.11")!, "Deno 2.8 or later");
-  assertEquals(["2.8.0", "2.10.0", "3.0.0"].flatMap((version) => denoProblem(version) ?? []), []);
 });

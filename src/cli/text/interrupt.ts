@@ -90,7 +90,7 @@ export class ProcessInterrupt extends Interrupt implements Disposable {
 
 /**
  * Whether the process may have been started with SIGHUP or SIGINT ignored, by `nohup` or by `&` in a shell script.
- * Such a process should add no signal listener, because in Deno 2.8 a listener for any signal makes both signals
+ * Such a process should add no signal listener, because in Deno a listener for any signal makes both signals
  * fatal again. Only Linux reports ignored signals; elsewhere this is assumed if stdin or stderr is redirected.
  */
 function mayIgnoreSignals(): boolean {

@@ -73,6 +73,6 @@ export function runtimeProblem(
   if (version === undefined || !/^(1\.|2\.[0-7]\.)/.test(version)) return undefined;
   return advised(
     `this program runs on Deno ${version}, whose TLS is unfit`,
-    "use one that runs on Deno 2.8.3 or later",
+    "use one that runs on Deno 2.9.6 or later",
   );
 }

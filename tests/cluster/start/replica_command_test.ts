@@ -5,7 +5,7 @@ import { ROOT } from "../../../scripts/repository.ts";
 import { quartetCommand } from "../../../src/testing/quartet_command.ts";
 import { writeClusterToml } from "../../../src/testing/cluster_toml.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
-import { binaryUnderTest, type CommandResult, runQuartet } from "../../harness/processes.ts";
+import { binaryUnderTest, type CommandResult, runCommand, runQuartet } from "../../harness/processes.ts";
 
 /** A directory with the configuration of one replica, and a function that runs `quartet replica` with it. */
 interface Ground {
@@ -98,38 +98,23 @@ Deno.test("a data directory in use is refused to a second replica, and to --rebu
   });
 });
 
-Deno.test("A replica on a Deno before 2.9 logs one warning, and is healthy all the same", async () => {
+Deno.test("On a Deno before 2.9.6, a replica and a local cluster refuse to start, and other commands warn", async () => {
   await withGround(async ({ configFile, directory }) => {
-    for (const [deno, warningCount] of [["2.8.3", 1], ["2.9.0", 0]] as const) {
-      const [preload, log] = [join(directory, `${deno}.js`), join(directory, `${deno}.log`)];
-      await Deno.writeTextFile(
-        preload,
-        `Object.defineProperty(Deno, "version", { value: { deno: "${deno}" } });`,
-      );
-      const replica = new Deno.Command(Deno.execPath(), {
-        args: [
-          "run",
-          "-A",
-          "--preload",
-          preload,
-          "main.ts",
-          "replica",
-          "--config",
-          configFile,
-          "--id=r1",
-          `--log=${log}`,
-        ],
-        cwd: ROOT,
-        stdout: "null",
-      }).spawn();
-      const waited = await runQuartet(["client", "--config", configFile, "wait", "up"]);
-      const status = await runQuartet(["client", "--config", configFile, "status"]);
-      replica.kill("SIGTERM");
-      assertEquals([waited.code, status.code, (await replica.status).code], [0, 0, 0], waited.stderr);
-      assertMatch(status.stdout + status.stderr, /^healthy/m);
-      const warnings = (await Deno.readTextFile(log)).match(/warn.*2\^31 .*Deno 2\.9 or later/gi) ?? [];
-      assertEquals(warnings.length, warningCount, deno);
+    const preload = join(directory, "old_deno.js");
+    await Deno.writeTextFile(
+      preload,
+      'Object.defineProperty(Deno, "version", { value: { deno: "2.9.5" } });',
+    );
+    const run = (...args: string[]): Promise<CommandResult> =>
+      runCommand(Deno.execPath(), ["run", "-A", "--preload", preload, join(ROOT, "main.ts"), ...args]);
+    for (const flag of ["--id=r1", "--local"]) {
+      const { code, stderr } = await run("replica", "--config", configFile, flag);
+      assertEquals(code, 1, stderr);
+      assertMatch(stderr, /^error: quartet needs Deno 2\.9\.6 or later, and this is 2\.9\.5; .* deno@\d/m);
     }
+    const { code, stderr } = await run("--version");
+    assertEquals(code, 0, stderr);
+    assertMatch(stderr, /^warning: quartet needs Deno 2\.9\.6 or later/m);
   });
 });
 
