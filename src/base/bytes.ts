@@ -2,6 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import { TextDecoder, TextEncoder } from "node:util";
+import { attempt } from "./attempt.ts";
 
 /**
  * A string in which each character is one byte (0–255).
@@ -131,14 +132,9 @@ export function utf8Length(text: string): number {
   return Buffer.byteLength(text);
 }
 
-/** Encodes bytes as base64. */
-export function base64Of(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
-}
-
 /** Decodes base64, which may contain white space; undefined if the text is not base64. */
 export function bytesOfBase64(text: string): Uint8Array | undefined {
   const digits = text.replaceAll(/\s+/g, "");
-  const isBase64 = digits.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(digits);
-  return isBase64 ? Buffer.from(digits, "base64") : undefined;
+  // Require the padding, which `fromBase64` would do without.
+  return digits.length % 4 === 0 ? attempt(() => Uint8Array.fromBase64(digits)) : undefined;
 }

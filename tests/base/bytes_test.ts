@@ -2,7 +2,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import * as fc from "fast-check";
 import {
-  base64Of,
   bytesOf,
   bytesOfBase64,
   type ByteString,
@@ -72,7 +71,7 @@ Deno.test("The end of a prefix is the first string after all that start with it"
 Deno.test("Base64 returns the same bytes, also with line breaks; other text is rejected", () => {
   const bytes = Uint8Array.from({ length: 257 }, (_, index) => index);
   for (const length of [0, 1, 2, 3, 257]) {
-    const text = base64Of(bytes.subarray(257 - length));
+    const text = bytes.subarray(257 - length).toBase64();
     assertEquals([...bytesOfBase64(`${text.slice(0, 76)}\n${text.slice(76)}\n`)!], [
       ...bytes.slice(257 - length),
     ]);

@@ -4,7 +4,6 @@
  * @module
  */
 import { Lexer, Marked, type RendererObject, type Token, type Tokens } from "marked";
-import { base64Of } from "../../base/bytes.ts";
 import { escapeHtml } from "./html.ts";
 
 /** The style that converted pages need. Diagrams must not wrap. */
@@ -147,7 +146,7 @@ function linked(html: string, href: string | undefined): string {
 }
 
 function figureHtml({ svg, href }: Figure, caption: string, alt: string): string {
-  const source = `data:image/svg+xml;base64,${base64Of(new TextEncoder().encode(svg))}`;
+  const source = `data:image/svg+xml;base64,${new TextEncoder().encode(svg).toBase64()}`;
   const more = href === undefined ? "" : ` ${linked("Open this run in the playground", href)}`;
   const image = `<img src="${source}" alt="${escapeHtml(alt)}">`;
   return `<figure>${image}<figcaption>${caption}${more}</figcaption></figure>\n`;

@@ -3,7 +3,7 @@
  * its text is the same each time.
  * @module
  */
-import { base64Of, decodeText } from "../../base/bytes.ts";
+import { decodeText } from "../../base/bytes.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { jsonProblemText, parseJsonInput } from "../../base/json_input.ts";
 import { parseTextInput } from "../../base/text_input.ts";
@@ -117,7 +117,7 @@ function addBody(fields: RequestFields, request: HttpRequest, rules: FieldRules)
   const type = request.headers.get("content-type");
   const kind = formatOf(request, rules);
   if (typeof kind !== "string") return kind;
-  if (kind === "bytes") return addField(fields, "value", base64Of(request.body));
+  if (kind === "bytes") return addField(fields, "value", request.body.toBase64());
   const text = bodyText(request.body, kind);
   if (text === undefined) {
     const isGzip = request.body[0] === 0x1f && request.body[1] === 0x8b;

@@ -1,5 +1,5 @@
 /** Reads values from files and writes them to files. With `--binary`, bytes are stored as base64. @module */
-import { base64Of, bytesOfBase64, decodeText } from "../../../base/bytes.ts";
+import { bytesOfBase64, decodeText } from "../../../base/bytes.ts";
 import { fail, type Result } from "../../../base/failure.ts";
 import { fileTextProblem, parseTextInput } from "../../../base/text_input.ts";
 import { binaryFailure, type Failure } from "../../../protocol/failure.ts";
@@ -33,7 +33,7 @@ export const GET_VALUE_FLAGS = {
 export async function readValue({ path, isBinary }: ValueForm): Promise<string> {
   const name = path === undefined ? "the value on stdin" : `--file ${path}`;
   const bytes = await readBytes(path === undefined ? Deno.stdin : await open(path), name);
-  return isBinary ? base64Of(bytes) : textIn(bytes, name, "; add --binary to store it as bytes");
+  return isBinary ? bytes.toBase64() : textIn(bytes, name, "; add --binary to store it as bytes");
 }
 
 /** Reads stdin like a text file. `name` describes the input in error messages. Throws `UsageError`. */
