@@ -176,9 +176,7 @@ function linksOf(operations: readonly Operation[], touches: Touches): Map<Operat
     if (op === "get") before.push(...touches.of(operation)?.sources ?? []);
     links.set(operation, before);
     if (outcome === "info") continue;
-    const line = lines.get(client);
-    if (line) line.push(operation);
-    else lines.set(client, [operation]);
+    lines.getOrInsert(client, []).push(operation);
   }
   return links;
 }

@@ -44,9 +44,7 @@ export class WriteOrder {
     const before = new Map([...this.#edges.keys()].map((write) => [write, [] as string[]]));
     for (const [earlier, edges] of this.#edges) {
       for (const later of edges.keys()) {
-        const list = before.get(later);
-        if (list) list.push(earlier);
-        else before.set(later, [earlier]);
+        before.getOrInsert(later, []).push(earlier);
       }
     }
     const sorted = sortedBy(before);

@@ -255,11 +255,10 @@ class Search {
   }
 
   #usesOf(content: Content): Uses {
-    const known = this.#uses.get(content);
-    if (known) return known;
-    const uses = { readersLeft: 0, readers: 0n, writersLeft: 0, writers: 0n, optionalReaders: 0 };
-    this.#uses.set(content, uses);
-    return uses;
+    return this.#uses.getOrInsertComputed(
+      content,
+      () => ({ readersLeft: 0, readers: 0n, writersLeft: 0, writers: 0n, optionalReaders: 0 }),
+    );
   }
 
   /** Adds a configuration, and returns whether the configuration is new. */

@@ -42,10 +42,7 @@ export function registerSteps(operations: readonly Operation[]): RegisterStep[] 
   const contents = new Map<string, Content>();
   const contentOf = (value: string | undefined): Content => {
     if (value === undefined) return NOTHING;
-    const known = contents.get(value);
-    if (known !== undefined) return known;
-    contents.set(value, contents.size + 1);
-    return contents.size;
+    return contents.getOrInsert(value, contents.size + 1);
   };
   const written = new Set(operations.flatMap(({ op, value }) => op === "get" ? [] : value ?? []));
   const steps: RegisterStep[] = [];

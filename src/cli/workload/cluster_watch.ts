@@ -156,12 +156,10 @@ export class ClusterWatch {
   }
 
   #watchedOf(id: string, nowMs: number): Watched {
-    let watched = this.#watched.get(id);
-    if (watched === undefined) {
-      watched = { answeredMs: nowMs, epoch: undefined, down: undefined, faults: new Map(), isHealthy: false };
-      this.#watched.set(id, watched);
-    }
-    return watched;
+    return this.#watched.getOrInsertComputed(
+      id,
+      () => ({ answeredMs: nowMs, epoch: undefined, down: undefined, faults: new Map(), isHealthy: false }),
+    );
   }
 
   #onStatus(watched: Watched, status: Status, askedMs: number, answeredMs: number): void {

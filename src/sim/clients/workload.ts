@@ -136,9 +136,7 @@ export class Workload {
     this.#options.world.trace(`client ${operation.client} `, JSON.stringify(operation));
     this.#endedCount++;
     if (operation.outcome === "ok" || hasLost(operation)) this.#okCount++;
-    const list = this.operations.get(keyspace);
-    if (list) list.push(operation);
-    else this.operations.set(keyspace, [operation]);
+    this.operations.getOrInsert(keyspace, []).push(operation);
   }
 
   /**

@@ -96,12 +96,10 @@ export class LeaderWatch {
   }
 
   #answersOf(name: MemberName): Answers {
-    let answers = this.#answers.get(name);
-    if (answers === undefined) {
-      answers = { match: 0, round: 0, grant: undefined, checked: 0 };
-      this.#answers.set(name, answers);
-    }
-    return answers;
+    return this.#answers.getOrInsertComputed(
+      name,
+      () => ({ match: 0, round: 0, grant: undefined, checked: 0 }),
+    );
   }
 
   #onAnswer(from: MemberName, { term, match, round, promise: grant }: Appended): void {

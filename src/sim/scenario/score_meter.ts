@@ -111,11 +111,10 @@ export class ScoreMeter {
 
   /** Called when the next command of a keyspace is committed. */
   onCommitted(keyspace: string, command: Command): void {
-    let state = this.#states.get(keyspace);
-    if (state === undefined) {
-      state = new StateMachine(this.#keyspaces!.get(keyspace)!, NO_STORE);
-      this.#states.set(keyspace, state);
-    }
+    const state = this.#states.getOrInsertComputed(
+      keyspace,
+      () => new StateMachine(this.#keyspaces!.get(keyspace)!, NO_STORE),
+    );
     const outcome = state.apply(command);
     if (command.op !== "write" || command.value === undefined || outcome.kind !== "written") return;
     // Do not count a retry that the state machine has deduplicated. It returns the first outcome, with the old
