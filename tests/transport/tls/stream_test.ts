@@ -1,5 +1,5 @@
 /** Tests of `src/transport/tls/stream.ts`, with certificates that openssl makes. @module */
-import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { parseCertificate } from "../../../src/transport/tls/certificate.ts";
 import { SecureSocket } from "../../../src/transport/tls/sockets.ts";
 import { unless, whyNoProgram } from "../../harness/abilities.ts";
@@ -48,7 +48,9 @@ Deno.test({
     for (const kind of [curve, "-newkey rsa:2048", "-newkey ed25519"]) {
       assertEquals(await handshake(...issue("r1", `${kind} ${signed}`), authority), "secure", kind);
       const [odd] = issue("r1", `${kind} ${signed} -addext 2.5.29.31=ASN1:IA5STRING:lists`);
-      assertStringIncludes(await handshake(odd, otherKey, authority), "Deno cannot read", kind);
+      // Deno 2.9.10 rejects this certificate itself. On Deno 2.9.6, only our own check does.
+      const refusal = /Deno cannot read|unable to verify the first certificate/;
+      assertMatch(await handshake(odd, otherKey, authority), refusal, kind);
     }
   },
 });
