@@ -14,7 +14,6 @@ import type { Receipt } from "../protocol/reply.ts";
 import type { WireKey } from "../protocol/request.ts";
 import { encodeSession } from "../protocol/tokens.ts";
 import { AHEAD_BYTES_MAX, existingKeys, type KeyRange } from "./existing_keys.ts";
-import { FINAL_CODE, type InternalOptions } from "./library/call.ts";
 import { orThrow, QuartetError } from "./library/quartet_error.ts";
 import { type Range, type RangePage, rangePage, type SendScan } from "./ranges.ts";
 
@@ -23,10 +22,7 @@ export interface Deleter {
   /** Deletes a key with all its siblings. Throws `QuartetError`, as `send` may. */
   delete(key: WireKey, options: { readonly level?: Level; readonly session?: string }): Promise<Receipt>;
   /** Runs deletes as one transaction. Throws `QuartetError`. If absent, each key has its own request. */
-  transact?(
-    then: readonly { readonly op: "delete"; readonly key: WireKey }[],
-    options: InternalOptions,
-  ): Promise<unknown>;
+  transact?(then: readonly { readonly op: "delete"; readonly key: WireKey }[]): Promise<unknown>;
   /** Repeats a delete or a transaction while it fails temporarily. */
   persist?<T>(attempt: () => Promise<T>): Promise<T>;
   /** How many deletes of single keys may be started together now. */
@@ -200,20 +196,15 @@ class KeyDeletes {
     return true;
   }
 
-  /** Resolves to false, and lowers `keysMax`, if the transaction was refused but smaller requests may succeed. */
+  /** Resolves to false, and lowers `keysMax`, if the transaction does not fit into `value_bytes_max`. */
   async #transact(keys: readonly WireKey[]): Promise<boolean> {
     try {
-      await this.#deleter.transact!(keys.map((key) => ({ op: "delete", key })), {
-        [FINAL_CODE]: "memory_full",
-      });
+      await this.#deleter.transact!(keys.map((key) => ({ op: "delete", key })));
       return true;
     } catch (error) {
       if (!(error instanceof QuartetError) || !isDefinite(error.failure)) throw error;
-      // A transaction must fit into `value_bytes_max`. And a leader of 0.14.0 that is short of memory refuses every
-      // transaction, but still accepts single deletes, which free its memory.
-      if (error.code === "too_large") this.keysMax = Math.min(this.keysMax, Math.ceil(keys.length / 2));
-      else if (error.code === "memory_full") this.keysMax = 1;
-      else throw error;
+      if (error.code !== "too_large") throw error;
+      this.keysMax = Math.min(this.keysMax, Math.ceil(keys.length / 2));
       return false;
     }
   }

@@ -9,7 +9,6 @@
  */
 import { assert } from "../../base/assert.ts";
 import { fail, type Result } from "../../base/failure.ts";
-import type { ErrorCode } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import type { Level } from "../../protocol/level.ts";
 import { largeWriteMs } from "../../protocol/limits.ts";
@@ -32,13 +31,6 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
 }
 
-/** The key of an option that programs cannot set; see `Limits.finalCode`. */
-export const FINAL_CODE: unique symbol = Symbol("final code");
-
-export interface InternalOptions extends CallOptions {
-  readonly [FINAL_CODE]?: ErrorCode;
-}
-
 /** The limits of a call, with the client's defaults filled in. */
 export interface Limits extends Duration {
   /** The time limit of one attempt, if the request can be repeated and there is time for another attempt. */
@@ -46,8 +38,6 @@ export interface Limits extends Duration {
   readonly signal?: AbortSignal | undefined;
   /** Set if a definite failure ends the call, although a later attempt may succeed. */
   readonly isRefusalFinal?: boolean;
-  /** Like `isRefusalFinal`, but only for failures with this code. */
-  readonly finalCode?: ErrorCode | undefined;
   /**
    * The time limit of the update that this call is a part of, if any. The call has only the time that the earlier
    * parts have left.

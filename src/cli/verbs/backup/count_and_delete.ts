@@ -207,7 +207,7 @@ async function deleteKeys(job: Job, part: BoundedPart, total: number | undefined
     stop: cluster.stop,
     send: (scan) => sendPatiently(cluster, scan),
     delete: (key, { session }) => (session ? client.session(session) : client).delete(key),
-    transact: (then, options) => client.transaction({ then }, options),
+    transact: (then) => client.transaction({ then }),
     persist: (attempt) => persist(cluster, attempt),
     onProgress(count): void {
       deleted = count;
