@@ -15,7 +15,7 @@ const WRITE = ["expect", "once", ...COMMON, ...STAMPS];
 const FIELDS = new Map(
   Object.entries({
     get: ["key", ...COMMON],
-    put: ["key", "value", "ttl", "ttl_ms", "expires_ms", "renews", ...WRITE],
+    put: ["key", "value", "ttl", "ttl_ms", "expires_ms", ...WRITE],
     delete: ["key", ...WRITE],
     increment: ["key", "by", "once", ...COMMON],
     txn: ["if", "then", "else", "shortcut", "once", ...COMMON],

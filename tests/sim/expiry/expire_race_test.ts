@@ -1,5 +1,5 @@
 /** Puts and deletes that race `expire`, in simulated time. @module */
-import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { changeExpiry } from "../../../src/client/expire.ts";
 import { QuartetError } from "../../../src/client/library/exports.ts";
 import type { KeyRequest } from "../../../src/protocol/request.ts";
@@ -42,7 +42,7 @@ for (const [kind, main] of Object.entries({ strong: STRONG, ...EVENTUAL })) {
 }
 
 for (const [kind, main] of Object.entries(EVENTUAL)) {
-  Deno.test(`expire asks for a strong keyspace, also as the last release sends it: ${kind}`, async () => {
+  Deno.test(`expire asks for a strong keyspace: ${kind}`, async () => {
     await using cluster = await start(main);
     await using kv = await cluster.connect();
     const { version } = await kv.put("k", "old");
@@ -50,9 +50,6 @@ for (const [kind, main] of Object.entries(EVENTUAL)) {
       const error = await assertRejects(() => kv.expire(key, "1h"), QuartetError, 'mode = "strong"');
       assertEquals([error.code, error.definite], ["malformed_request", true]);
     }
-    const renewal = { op: "put", key: "k", value: "old", ttl_ms: 1000, renews: version } as const;
-    const answer = await cluster.request(renewal);
-    assertStringIncludes(answer.ok ? "ok" : answer.failure.message, 'mode = "strong"');
     assertEquals((await kv.entry("k"))!.version.stamp, version!.stamp);
   });
 }

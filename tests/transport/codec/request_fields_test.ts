@@ -57,7 +57,7 @@ Deno.test("Each field that the library and the commands send is accepted", () =>
   const version = { stamp: 1, origin: "r1.a", wall_ms: 1, expires_ms: 2 };
   const page = { ...where, prefix: "a", limit: 1, keys_only: true };
   const requests = [
-    { ...PUT, ...write, ttl_ms: 5, expires_ms: 5, renews: version },
+    { ...PUT, ...write, ttl_ms: 5, expires_ms: 5 },
     { op: "get", key: "a", ...common },
     { op: "delete", key: "a", ...write },
     { op: "increment", key: "a", by: 2, once: ONCE, ...common },
