@@ -244,8 +244,6 @@ class Client:
         if context is None and self._register().is_strong:
             self.txn(then=[{"op": "delete", "key": key}], level=level)
         else:
-            # Read the context first, because without it a replica of 0.14.0 would delete no siblings.
-            context = context or self.read(key, level=level).context
             self._call("DELETE", self._key_path(key, level, context), writes=True, repeats=False)
 
     def expire(self, key: Key, ttl: Duration | None, *, level: str | None = None) -> bool:
