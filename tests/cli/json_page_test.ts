@@ -3,7 +3,7 @@
  * field that the client prints.
  * @module
  */
-import { assert, assertEquals, assertThrows } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { STATUS, type Status } from "../../src/protocol/status.ts";
 import { utf8ByteString } from "../../src/base/bytes.ts";
 import { fail, ok } from "../../src/base/failure.ts";
@@ -13,7 +13,7 @@ import { verdictObject } from "../../src/cli/judge/check.ts";
 import { scoreObject, type ScoreRow } from "../../src/cli/judge/score_report.ts";
 import { runObject } from "../../src/cli/judge/sim.ts";
 import type { ReplicaProcess } from "../../src/cli/local/replica_process.ts";
-import { localStatus, printStatusObject } from "../../src/cli/local/status.ts";
+import { localStatus } from "../../src/cli/local/status.ts";
 import type { Member } from "../../src/config/cluster.ts";
 import { type Finding, findingsObject } from "../../src/cli/replica/finding.ts";
 import { printable } from "../../src/base/printable.ts";
@@ -317,7 +317,7 @@ Deno.test("JSON.md: the examples for holdings match the output", () => {
   }
 });
 
-Deno.test("JSON.md: the example for a local cluster matches the output, and a table is never passed on as JSON", () => {
+Deno.test("JSON.md: the example for a local cluster matches the output", () => {
   const member = {
     id: "r1",
     host: "127.0.0.1",
@@ -326,8 +326,6 @@ Deno.test("JSON.md: the example for a local cluster matches the output, and a ta
   } as Member;
   const replica = { state: "ready", process: { pid: 4711 }, dataDirectory: "/app/data/r1" } as ReplicaProcess;
   assertEquals(examples("local"), [{ ok: true, replicas: [localStatus(member, replica, undefined)] }]);
-  const table = "id  address         pid   state  data\nr1  127.0.0.1:7411  4711  ready  data/r1";
-  assertThrows(() => printStatusObject(table, "local"), Error, "start it again: local stop && local -d");
 });
 
 Deno.test("JSON.md: the examples for findings match the output", () => {

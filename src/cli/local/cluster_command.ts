@@ -97,7 +97,7 @@ async function control(
   const cluster = findCluster(dataDirectory, { isThorough: verb === "stop", configFile });
   const { file, supervisor, replicas } = cluster;
   if (file && supervisor) {
-    if (isJson) return printStatusObject(await askSupervisor(file, verb, ...ids, "--json"), clusterCommand);
+    if (isJson) return printStatusObject(await askSupervisor(file, verb, ...ids, "--json"));
     if (setup.isPrivate && config.secret === undefined) {
       throw new Error(`the running cluster has no secret; stop it first: ${clusterCommand} stop`);
     }

@@ -68,14 +68,8 @@ export function statusTable(replicas: readonly LocalStatus[]): string {
   return formatTable(hasHttp ? table : table.map((row) => row.toSpliced(2, 1))).join("\n");
 }
 
-/** Prints the supervisor's answer to `status --json`. Throws if the supervisor has ignored the flag. */
-export function printStatusObject(answer: string, clusterCommand: string): void {
-  if (!answer.startsWith("[")) {
-    throw new Error(
-      "an earlier release has started this cluster, and cannot report its status as JSON; " +
-        `stop it and start it again: ${clusterCommand} stop && ${clusterCommand} -d`,
-    );
-  }
+/** Prints the supervisor's answer to `status --json`. */
+export function printStatusObject(answer: string): void {
   new Output({ isJson: true }).json({ ok: true, replicas: JSON.parse(answer) });
 }
 

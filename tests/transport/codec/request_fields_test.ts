@@ -54,7 +54,6 @@ Deno.test("Each field that the library and the commands send is accepted", () =>
   const common = { ...where, session: "", context: "c", trace: true };
   const stamps = { after_stamp: 1, deadline_stamp: 2 };
   const write = { ...common, ...stamps, expect: ABSENT, once: ONCE };
-  const version = { stamp: 1, origin: "r1.a", wall_ms: 1, expires_ms: 2 };
   const page = { ...where, prefix: "a", limit: 1, keys_only: true };
   const requests = [
     { ...PUT, ...write, ttl_ms: 5, expires_ms: 5 },
