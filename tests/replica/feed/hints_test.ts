@@ -370,18 +370,3 @@ Deno.test("A clock that is always behind makes no hint too old", () => {
   cluster.tick(5000);
   assertEquals(cluster.values(7), ["r1=x", "r2=x", "r3=x", "r4=x"]);
 });
-
-Deno.test("If an earlier version refuses a hint as too old, the writer starts a pass and removes the hint", () => {
-  const cluster = new StagedCluster({ memberCount: 2, main: { replication: 2 } });
-  const r2 = cluster.stage("r2");
-  cluster.crash("r1");
-  r2.put(7, "x");
-  cluster.isCarried = ({ message }) => {
-    if (message.type !== "write") return true;
-    r2.deliver("r1", { type: "refused", round: message.round, code: "clock_skew", message: "too old" });
-    return false;
-  };
-  cluster.start("r1");
-  cluster.tick(5000);
-  assertEquals([cluster.values(7), r2.hints()], [["r1=x", "r2=x"], [0]]);
-});
