@@ -305,11 +305,6 @@ export class PeerLink {
     else if (this.#isUp && this.#silentMs >= SILENT_PART * silenceMs) this.#context.onSilent(this.#member.id);
   }
 
-  /** The longest line that the peer accepts; undefined while its hello is unknown. */
-  get lineBytesMax(): number | undefined {
-    return this.#server?.peer_line_bytes_max;
-  }
-
   get #peerVersion(): number | undefined {
     return this.#server?.replicas;
   }

@@ -10,7 +10,7 @@ import { PassingMap } from "../base/passing_map.ts";
 import { credentialsOf, placeText } from "../config/cluster.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
-import { CONNECTIONS_BEYOND_MAX, CONNECTIONS_MAX } from "../protocol/limits.ts";
+import { CONNECTIONS_BEYOND_MAX, CONNECTIONS_MAX, LINE_BYTES_CEILING } from "../protocol/limits.ts";
 import type { Reply } from "../protocol/reply.ts";
 import type { RequestId } from "../protocol/request.ts";
 import { grantOf, revoked } from "../protocol/rights.ts";
@@ -242,16 +242,12 @@ export class TcpTransport {
   }
 
   #send(to: readonly ReplicaId[], message: Envelope["message"], encoded: string): void {
-    const isLong = !fitsLine(encoded, this.#options.config.settings.lineBytesMax);
+    // Drop a message that exceeds the line limit of the peers, because they would close the connection.
+    if (!fitsLine(encoded, LINE_BYTES_CEILING)) return this.#dropLong(to, message);
     const targets: ReadonlyMap<ReplicaId, InboundConnection | PeerLink> = isAnswer(message)
       ? this.#inboundPeers
       : this.#links;
     for (const id of to) {
-      // Drop a message that exceeds the peer's line limit, because the peer would close the connection.
-      if (isLong && !fitsLine(encoded, this.#links.get(id)?.lineBytesMax ?? 0)) {
-        this.#dropLong(id, message);
-        continue;
-      }
       const target = targets.get(id);
       if (target?.send(encoded, message.type)) {
         this.#unflushed.add(target);
@@ -262,14 +258,10 @@ export class TcpTransport {
     }
   }
 
-  #dropLong(peer: ReplicaId, message: Envelope["message"]): void {
-    this.counters.dropped++;
-    if (message.type === "forwarded") this.#sendShort([peer], message, `the line is too long for ${peer}`);
-    const limit = this.#links.get(peer)?.lineBytesMax;
-    if (limit === undefined) return;
-    const text =
-      "a message exceeds the line limit of a peer; upgrade the peer, or raise value_bytes_max again";
-    this.#options.log.write("warn", text, { peer, type: message.type, line_bytes_max: limit });
+  #dropLong(to: readonly ReplicaId[], message: Envelope["message"]): void {
+    this.counters.dropped += to.length;
+    if (message.type === "forwarded") this.#sendShort(to, message, "the line is too long");
+    this.#options.log.write("warn", "a message exceeds the line limit of the peers", { type: message.type });
   }
 
   /**

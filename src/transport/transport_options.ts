@@ -88,7 +88,7 @@ export interface TransportLog {
 
 /** Event counters since startup, which the replica's status reports. */
 export interface TransportCounters {
-  /** Messages that exceeded the peer's line limit, or were not sent because the peer was down or too slow. */
+  /** Messages that exceeded the line limit of the peers, or were not sent because the peer was down or too slow. */
   dropped: number;
   /** Messages from peers that this version could not parse. */
   skipped: number;

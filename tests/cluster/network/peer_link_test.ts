@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { ok } from "../../../src/base/failure.ts";
 import { REPLICA_PROTOCOL_VERSION } from "../../../src/protocol/protocol_version.ts";
-import { VALUE_BYTES_CEILING } from "../../../src/protocol/limits.ts";
+import { LINE_BYTES_CEILING, VALUE_BYTES_CEILING } from "../../../src/protocol/limits.ts";
 import { encodeMessage } from "../../../src/transport/codec/message.ts";
 import type { Message } from "../../../src/messages/envelope.ts";
 import type { ForwardedMessage } from "../../../src/messages/reads_and_writes.ts";
@@ -106,14 +106,10 @@ Deno.test("A message that takes longer than the failure timeout arrives, and its
   assert(performance.now() - beganMs > 2 * settings.failure_timeout_ms);
 });
 
-const LONG_WRITE: Message = {
-  ...write,
-  entries: [{
-    keyspace: "main",
-    key: 7,
-    versions: [{ stamp: 9, origin: "r1.9f3a", value: "x".repeat(100_000) }],
-  }],
-};
+function writeOfLength(valueChars: number): Message {
+  const versions = [{ stamp: 9, origin: "r1.9f3a", value: "x".repeat(valueChars) }];
+  return { type: "write", round: 4, cause: "put", entries: [{ keyspace: "main", key: 7, versions }] };
+}
 
 Deno.test("line_bytes_max limits neither the requests nor the responses of peers", async () => {
   const config = configOf({ ports: freePorts("r1", "r2"), settings: { value_bytes_max: 100 } });
@@ -121,7 +117,7 @@ Deno.test("line_bytes_max limits neither the requests nor the responses of peers
   await using r2 = new FakeReplica(config, "r2");
   await r1.until(() => isUp(r1, "r2"));
   await r2.until(() => isUp(r2, "r1"));
-  r2.transport.send({ to: ["r1"], message: LONG_WRITE });
+  r2.transport.send({ to: ["r1"], message: writeOfLength(100_000) });
   r2.transport.send({ to: ["r1"], message: forwardedValue(1, "x".repeat(100_000)) });
   r2.transport.flush();
   assertEquals(r2.transport.counters.dropped, 0);
@@ -129,31 +125,24 @@ Deno.test("line_bytes_max limits neither the requests nor the responses of peers
   assertEquals(told(r1), ["100000"]);
 });
 
-Deno.test("A message too long for an older peer is dropped and counted, and the next one arrives", async () => {
-  const ports = freePorts("r1", "r2");
-  using older = Deno.listen({ hostname: "127.0.0.1", port: ports.r2! });
-  await using r1 = new FakeReplica(configOf({ ports, settings: { value_bytes_max: 100 } }), "r1");
-  using conn = await older.accept();
-  await welcomeAsR2(conn);
+Deno.test("A message too long for a peer is dropped and counted, and the next one arrives", async () => {
+  const config = configOf({ ports: freePorts("r1", "r2") });
+  await using r1 = new FakeReplica(config, "r1");
+  await using r2 = new FakeReplica(config, "r2");
   await r1.until(() => isUp(r1, "r2"));
-  r1.transport.send({ to: ["r2"], message: LONG_WRITE });
+  r1.transport.send({ to: ["r2"], message: writeOfLength(LINE_BYTES_CEILING) });
   r1.transport.send({ to: ["r2"], message: write });
   r1.transport.flush();
-  const bytes = new Uint8Array(4096);
-  const count = await conn.read(bytes);
-  assertEquals(new TextDecoder().decode(bytes.subarray(0, count!)), `[${encodeMessage(write)}]\n`);
+  await r2.until(() => r2.messages.length === 1);
+  assertEquals(r2.messages[0]!.message, write);
   assertEquals(r1.transport.counters.dropped, 1);
-  assertStringIncludes(r1.logged.join("\n"), "upgrade the peer");
+  assertStringIncludes(r1.logged.join("\n"), "exceeds the line limit");
 });
 
-/** Answers the dial of r1 like a replica that accepts lines of at most 70,000 bytes. */
+/** Answers the dial of r1 like a replica. */
 async function welcomeAsR2(conn: Deno.Conn, beforeWelcome = async () => {}): Promise<void> {
   const hello = { protocol: 1, cluster: "lab", id: "r2", epoch: "ab", nonce: "0".repeat(32), auth: false };
-  const versions = {
-    replicas: REPLICA_PROTOCOL_VERSION,
-    line_bytes_max: 70_000,
-    peer_line_bytes_max: 70_000,
-  };
+  const versions = { replicas: REPLICA_PROTOCOL_VERSION, line_bytes_max: 70_000 };
   await conn.write(new TextEncoder().encode(`${JSON.stringify({ hello: { ...hello, ...versions } })}\n`));
   await conn.read(new Uint8Array(4096));
   await beforeWelcome();
