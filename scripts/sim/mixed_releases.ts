@@ -31,8 +31,8 @@ export function withRollingRestart(scenario: Scenario): Scenario {
   if (phases.healthy || phases.cleansUp || phases.quietMs !== undefined || streams !== undefined) {
     return scenario;
   }
-  // These restart by themselves, and the previous release saves no changes.
-  if (phases.keepsCursors) return { ...scenario, phases: { ...phases, keepsCursors: undefined } };
+  // These restart by themselves.
+  if (phases.keepsCursors) return scenario;
   const restarts = Array.from({ length: replicas }, (_, index) => ({
     ...NO_FAULT,
     kind: index % 2 === 0 ? "stop" as const : "kill" as const,

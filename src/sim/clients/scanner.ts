@@ -64,10 +64,7 @@ export class Scanner {
     }
   }
 
-  /**
-   * Lists a whole keyspace, and checks the order of its keys. Returns undefined if a page fails, or comes from
-   * a release that has no reverse scans.
-   */
+  /** Lists a whole keyspace, and checks the order of its keys. Returns undefined if a page fails. */
   async #list(keyspace: KeyspaceConfig, isReverse: boolean): Promise<Listing | undefined> {
     const level = keyspace.mode === "strong" ? "LINEARIZABLE" : "ALL";
     const keys_only = this.#random.chance(800) || undefined;
@@ -83,7 +80,7 @@ export class Scanner {
         keys_only,
         ...start,
       });
-      if (page === undefined || (isReverse && !page.reverse)) return undefined;
+      if (page === undefined) return undefined;
       for (const { key, version } of page.entries) {
         if (last !== undefined && !(isReverse ? isLess(key, last) : isLess(last, key))) {
           this.#options.world.violate("scan", `${scanName(keyspace, isReverse)} listed ${key} after ${last}`);

@@ -12,9 +12,6 @@ import { isRole, resolveRoles } from "./roles.ts";
 /** Allows for the rounding of stamps, and for the small headroom that a waiting clock stores (`replica/core/clock.ts`). */
 const STAMP_MARGIN_MS = 100;
 
-/** After each start, a replica of 0.14.0 may issue stamps this much further ahead of its wall clock. */
-const LAST_RELEASE_SKIP_MS = 1100;
-
 /** Interval between two checks while a fault waits, for example for a leader to be elected. */
 export const LOOK_MS = 25;
 
@@ -91,11 +88,7 @@ export class Accidents {
 
   /** An upper bound for the difference between the stamps that two replicas issue, unless a client moves them ahead. */
   get clockSpreadMs(): number {
-    const { world, replicas } = this.#options;
-    const spreadMs = this.wallSpreadMs + STAMP_MARGIN_MS;
-    if (world.releaseOf === undefined) return spreadMs;
-    const startCount = replicas.reduce((sum, { startCount }) => sum + Math.max(0, startCount - 1), 1);
-    return spreadMs + LAST_RELEASE_SKIP_MS * startCount;
+    return this.wallSpreadMs + STAMP_MARGIN_MS;
   }
 
   /** Schedules all faults. */

@@ -33,8 +33,8 @@ export interface StartedProcess {
   /** The configuration that the process runs now. */
   readonly config: ClusterConfig;
   readonly store: StoreReader;
-  /** The stored vote on the configuration; undefined to leave those votes unchecked. */
-  readonly vote: VoterState<Agreed> | undefined;
+  /** The stored vote on the configuration. */
+  readonly vote: VoterState<Agreed>;
   readonly isOldCopy: boolean;
   /** Whether the start has `--restore` or `--accept-loss`. */
   readonly isRecovery: boolean;
@@ -65,7 +65,7 @@ export class ConsensusWatch {
     this.#hasRecovered ||= isOldCopy || started.isRecovery;
     for (const disk of this.#disks.get(id)?.values() ?? []) disk.clear();
     for (const { key, value } of entriesOf(store, GROUP_KEYS)) this.#put(id, { key, value });
-    const voter = vote && new VoterWatch(vote, report);
+    const voter = new VoterWatch(vote, report);
     const storing = new Map<Ticket, readonly StoreWrite[]>();
     let stepNow: Now = { monotonicMs: 0, wallMs: 0 };
     return {
@@ -90,7 +90,7 @@ export class ConsensusWatch {
       watching: (machine) => ({
         step: (now, event) => {
           stepNow = now;
-          voter?.onEvent(event);
+          voter.onEvent(event);
           if (event.kind === "stored") {
             if (event.result.kind === "applied") this.#onStored(started, storing.get(event.ticket)!);
             storing.delete(event.ticket);
@@ -98,7 +98,7 @@ export class ConsensusWatch {
           const effects = machine.step(now, event);
           for (const effect of effects) {
             if (effect.kind === "store") storing.set(effect.ticket, effect.writes);
-            else voter?.onEffect(effect);
+            else voter.onEffect(effect);
           }
           return effects;
         },

@@ -37,8 +37,7 @@ interface AnswerWatchOptions {
   readonly world: SimWorld;
   readonly disks: DiskWatch;
   readonly writer: Writer;
-  /** Undefined for a replica of an earlier release. */
-  readonly beliefs: Beliefs | undefined;
+  readonly beliefs: Beliefs;
 }
 
 export class AnswerWatch {
@@ -142,7 +141,7 @@ export class AnswerWatch {
     switch (message.type) {
       case "write":
         if (message.cause !== "put" || this.#attempts.size === 0) return;
-        for (const id of beliefs?.requestsOfBatch(message.round) ?? []) {
+        for (const id of beliefs.requestsOfBatch(message.round)) {
           this.#attempts.get(id)?.add(`write batch ${message.round}`);
         }
         return;

@@ -50,8 +50,7 @@ export interface BeliefWatchOptions extends Pick<Writer, "id" | "config"> {
 export class BeliefWatch {
   readonly #options: BeliefWatchOptions;
   readonly #writer: Writer;
-  /** Undefined for a replica of an earlier release. */
-  readonly #beliefs: Beliefs | undefined;
+  readonly #beliefs: Beliefs;
   /** The synced writes of other disks that this disk should get. Those that were asked about last come last. */
   readonly #lacked = new Set<KnownWrite>();
   /** The reads of peers on behalf of sessions, by peer and round. */
@@ -156,7 +155,7 @@ export class BeliefWatch {
 
   #endTurn(): void {
     const { id, world, leaves } = this.#options;
-    if (this.#beliefs !== undefined && this.#writer.disk.isExact) this.#askAboutLacked();
+    if (this.#writer.disk.isExact) this.#askAboutLacked();
     if (this.#turnCount++ % TURNS_PER_SCAN !== 0) return;
     // A purge deletes records and indexes separately, so they need not match until it has ended.
     if (this.#writer.config.purging?.length) return;
@@ -196,7 +195,7 @@ export class BeliefWatch {
     const { id, config, world } = this.#options;
     const { storeKey, version, keyspace } = write;
     if (!this.#isPlacedAsThen(write)) return (config.agreement?.number ?? 0) < write.number;
-    const reason = this.#beliefs!.reasonToHave(keyspace.name, version);
+    const reason = this.#beliefs.reasonToHave(keyspace.name, version);
     if (reason === undefined) return true;
     if (!this.#isLacked(write)) return false;
     // A floor says nothing of a write that its coordinator has lost.
