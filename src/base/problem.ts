@@ -20,7 +20,7 @@ export function prefixed(prefix: string, { message, advice }: Problem): Problem 
   return { message: prefix + message, advice };
 }
 
-/** The message without its advice. A message that names no advice, as from an older replica, stays whole. */
+/** The message without its advice. A message that names no advice stays whole. */
 export function causeOf({ message, advice }: Problem): string {
   const end = `; ${advice}`;
   return advice !== undefined && message.endsWith(end) ? message.slice(0, -end.length) : message;

@@ -13,7 +13,7 @@ function statusOf(id: string, memberCount: number, fields: Partial<Status> = {})
   return { ...ReplicaStage.whole({ id, memberCount }).status(), ...fields };
 }
 
-Deno.test("A replica of the previous release, which reports no identity, is no stray", () => {
+Deno.test("A listed replica that reports no identity yet is no stray", () => {
   const known = { identity: "a", configuration: { number: 5, hash: "x" } };
   assertEquals(straysAmong([statusOf("r1", 2, known), statusOf("r2", 2, { directory: undefined })]), []);
 });

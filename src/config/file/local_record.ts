@@ -94,9 +94,9 @@ export function withRecord(
   const { members, content } = withMoved(config, moved);
   const isStranger = (sender: Sender): boolean => {
     if (sender.local !== undefined) return !isSameMark(sender.local, mark);
-    // The sender has no `LocalMark`, which would name its cluster's owner and file: it runs an earlier release, or was
-    // started by hand from another file. Accept it if a secret is set, if its id is not in the file (it was added
-    // later), if it runs under the owner's account, or if its data directory is among those of this cluster.
+    // The sender has no `LocalMark`, which would name its cluster's owner and file: it was started by hand from
+    // another file. Accept it if a secret is set, if its id is not in the file (it was added later), if it runs under
+    // the owner's account, or if its data directory is among those of this cluster.
     const isAdded = !members.some(({ id }) => id === sender.id);
     return !hasSecret && !isAdded && sender.account !== account && !hasDirectoryIn(data, sender);
   };

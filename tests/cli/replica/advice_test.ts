@@ -23,7 +23,7 @@ Deno.test("--check does not take the end of a file's name for advice", async () 
   }
 });
 
-Deno.test("Advice travels in its field, and in the message for older clients", () => {
+Deno.test("Advice travels in its field, and in the message", () => {
   const sent = JSON.parse(encodeReply(1, fail(overloaded("r1", "9 requests", 8))));
   const cause = "r1 has 9 requests in flight; the limit is 8";
   const causes = [sent, { ...sent, advice: undefined }].map((line) => {

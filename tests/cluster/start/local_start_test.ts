@@ -157,7 +157,7 @@ Deno.test({
     assertMatch(moved.stdout, /^r1 +127\.0\.0\.1:7421 .*\nr2 +127\.0\.0\.1:7422 /m);
     assertEquals((await machine.quartet(one, "client", "get", "where")).stdout, "one\n");
     const file = Deno.readTextFileSync(join(one, "quartet-local/cluster.toml"));
-    assertStringIncludes(file, "127.0.0.1:7421", "earlier releases find the ports in the file");
+    assertStringIncludes(file, "127.0.0.1:7421", "a copy of the file has the new ports");
   },
 });
 

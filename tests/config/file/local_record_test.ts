@@ -69,7 +69,11 @@ Deno.test("A file reaches no other account's local cluster, and after a start on
   );
   Deno.mkdirSync(join(home.directory, "r1"));
   Deno.writeTextFileSync(join(home.directory, "r1/identity"), '{"epoch":"9f3a07c2"}');
-  assertEquals(strangers(await home.config()), [false, true, true, false], "an earlier release on our data");
+  assertEquals(
+    strangers(await home.config()),
+    [false, true, true, false],
+    "a replica without a mark on our data",
+  );
 });
 
 Deno.test("Recorded ports replace those of the file, until it names other machines", async () => {

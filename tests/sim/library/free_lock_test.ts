@@ -27,7 +27,7 @@ function intercepting(change: (request: Request, client: string) => Request): Di
   return { [Symbol.dispose]: () => void (Application.prototype.attempt = attempt) };
 }
 
-/** The request as a client of 0.14.0 sends it, and as a replica of 0.14.0 reads it. */
+/** The request as a leader reads it that ignores the shortcut. */
 function withoutShortcut(request: Request): Request {
   return request.op === "txn" ? { ...request, shortcut: undefined } : request;
 }
@@ -51,12 +51,12 @@ Deno.test("A free lock costs one write to take, and one to release", async () =>
   assertEquals(await kv.count("lock/"), 0);
 });
 
-Deno.test("Old and new contenders exclude each other while leaders change, and fencing tokens rise", async () => {
+Deno.test("Contenders with and without the shortcut exclude each other while leaders change, and fencing tokens rise", async () => {
   const counts = { early: 0, queued: 0 };
   for (let seed = 0; seed < sized(2, 100); seed++) {
     await using cluster = await start(seed);
     const random = Random.of(seed, "free lock");
-    // One client is old. The others sometimes meet an old replica, also between two attempts of one write.
+    // One client never gets the shortcut. The others sometimes lose it, also between two attempts of one write.
     using _mixing = intercepting((request, client) =>
       client === "application2" || random.chance(150) ? withoutShortcut(request) : request
     );

@@ -280,7 +280,7 @@ Deno.test("The keys of a lock name the host and process of each contender, and l
   await cluster.advance(500);
   const entries = await Array.fromAsync(first.scan("lock/a/"));
   assertEquals(entries.map(({ key }) => key.split("@")[1]), ["application2:1", "application1:1"]);
-  // Clients before 0.13.0 read the value as a number, and would overlook a holder with any other value.
+  // Other contenders read the value as a number, and would overlook a holder with any other value.
   for (const { value } of entries) assertMatch(value, /^\d+$/);
   await lock.release();
   assertEquals((await waiting).key, entries[0]!.key);
