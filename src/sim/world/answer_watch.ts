@@ -37,7 +37,7 @@ interface AnswerWatchOptions {
   readonly world: SimWorld;
   readonly disks: DiskWatch;
   readonly writer: Writer;
-  readonly beliefs: Beliefs;
+  readonly beliefs: Pick<Beliefs, "requestsOfBatch">;
 }
 
 export class AnswerWatch {

@@ -82,7 +82,7 @@ class Disks {
   /** The options of the watches of one process. */
   watched(id: string): ConstructorParameters<typeof AnswerWatch>[0] {
     const { world } = this.run;
-    return { world, disks: world.disks!, writer: this.writer(id), beliefs: undefined };
+    return { world, disks: world.disks!, writer: this.writer(id), beliefs: { requestsOfBatch: () => [] } };
   }
 }
 
