@@ -6,6 +6,7 @@ import { QUARTET_VERSION } from "../../../src/base/quartet_version.ts";
 import { attempt } from "../../../src/base/attempt.ts";
 import { requiredInCi, whyNoProgram } from "../../harness/abilities.ts";
 import { clusterTest, runCommand } from "../../harness/processes.ts";
+import { commitCopy } from "../../harness/git_copy.ts";
 import { keyspacesWith, pythonExamples, runExample, urlsOf } from "../../harness/python.ts";
 import { PATIENT } from "../../harness/cluster_file.ts";
 
@@ -30,27 +31,7 @@ async function run(command: string, ...args: string[]): Promise<string> {
   return stdout;
 }
 
-/** Makes a repository with the package's files as they are now, including changes that are not committed. */
-async function makeClone(clone: string): Promise<void> {
-  const listed = await run(
-    "git",
-    "-C",
-    ROOT,
-    "ls-files",
-    "-co",
-    "--exclude-standard",
-    "src/python",
-    ".gitignore",
-  );
-  for (const path of listed.trim().split("\n")) {
-    await Deno.mkdir(dirname(join(clone, path)), { recursive: true });
-    await Deno.copyFile(join(ROOT, path), join(clone, path));
-  }
-  const git = ["-C", clone, "-c", "user.name=test", "-c", "user.email=test@example.com"];
-  await run("git", ...git, "init");
-  await run("git", ...git, "add", ".");
-  await run("git", ...git, "commit", "--no-gpg-sign", "-m", "package");
-}
+const PACKAGE = ["src/python", ".gitignore"];
 
 const SOURCES: Record<string, (clone: string) => string> = {
   "a clone": (clone) => join(clone, "src/python"),
@@ -61,13 +42,16 @@ const whyNot = await whyNoProgram(PYTHON, "git", "mypy") ?? whyNoWheels();
 
 for (const [source, requirementOf] of Object.entries(SOURCES)) {
   clusterTest(
-    requiredInCi(whyNot, `pip installs the Python client from ${source}, with its version and types`),
+    requiredInCi(
+      whyNot,
+      `pip installs the Python client from ${source}, with its version, licence and types`,
+    ),
     { inProcess: true, replicas: 1, http: true, keyspaces: keyspacesWith(1), settings: PATIENT },
     async (cluster) => {
       const clone = join(cluster.directory, "clone");
       const venv = join(cluster.directory, "venv");
       const python = join(venv, "bin/python3");
-      await makeClone(clone);
+      await commitCopy(clone, PACKAGE);
       await run(PYTHON, "-m", "venv", venv);
       await run(python, "-m", "pip", "install", requirementOf(clone));
       assertEquals(await run("git", "-C", clone, "status", "--porcelain"), "");
@@ -75,6 +59,9 @@ for (const [source, requirementOf] of Object.entries(SOURCES)) {
 
       const version = "import importlib.metadata; print(importlib.metadata.version('quartet-kv'))";
       assertEquals(await run(python, "-c", version), `${QUARTET_VERSION}\n`);
+      const licence = "import importlib.metadata as m; " +
+        "print(*(f.read_text() for f in m.files('quartet-kv') if f.name == 'LICENSE'), end='')";
+      assertEquals(await run(python, "-c", licence), await Deno.readTextFile(join(ROOT, "LICENSE")));
       const hello = pythonExamples().find((code) => code.startsWith("# hello.py"))!;
       await runExample(hello, urlsOf(cluster), { PATH: dirname(python), PYTHONPATH: cluster.directory });
 
@@ -97,7 +84,7 @@ Deno.test(requiredInCi(whyNot, "pip installs the Python client in editable mode"
   const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
   try {
     const python = join(directory, "venv/bin/python3");
-    await makeClone(join(directory, "clone"));
+    await commitCopy(join(directory, "clone"), PACKAGE);
     await run(PYTHON, "-m", "venv", join(directory, "venv"));
     await run(python, "-m", "pip", "install", "-e", join(directory, "clone/src/python"));
     assertEquals(

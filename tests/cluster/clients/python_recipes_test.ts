@@ -1,5 +1,5 @@
 /** The recipes of the page "Python", under mypy, pytest, Django and gunicorn. @module */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { fromFileUrl, join } from "@std/path";
 import { ROOT } from "../../../scripts/repository.ts";
 import { connect } from "../../../src/client/library/connect.ts";
@@ -63,6 +63,21 @@ Deno.test({
 Deno.test({
   ...requiredInCi(WHY_NOT, "The cache backend for Django works on the cluster of the fixture for pytest"),
   fn: () => runInProject("pytest", "--quiet", "django_cache.py"),
+});
+
+Deno.test({
+  ...requiredInCi(WHY_NOT, "Without the command, the fixture for pytest says how to get it"),
+  async fn(): Promise<void> {
+    const cwd = await Deno.makeTempDir();
+    try {
+      await saveProject(cwd);
+      const args = ["-m", "pytest", "--exitfirst", "django_cache.py"];
+      const { stdout } = await new Deno.Command(PYTHON!, { args, cwd, env: { PATH: cwd } }).output();
+      assertMatch(new TextDecoder().decode(stdout), /^pip brings no server\. .* npm install -g /m);
+    } finally {
+      await Deno.remove(cwd, { recursive: true });
+    }
+  },
 });
 
 const WORKER_COUNT = 4;
