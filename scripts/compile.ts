@@ -4,7 +4,7 @@
  * @module
  */
 import { dirname, join, resolve } from "@std/path";
-import deno from "../deno.json" with { type: "json" };
+import manifest from "../package.json" with { type: "json" };
 import { parseArguments, UsageError } from "../src/cli/text/arguments.ts";
 import { Bundle, writeScript } from "./compile/binary.ts";
 import { CompileError } from "./compile/deno.ts";
@@ -70,7 +70,7 @@ async function compileHere(kind: "here" | "script", binary: string): Promise<num
   const notices = await (kind === "script" ? writeScript : writeBinary)(binary, await packPlayground());
   const output = await checkVersion(binary);
   if (output !== undefined) {
-    printError(`${binary} --version should print ${deno.version}, but printed:\n${output}`);
+    printError(`${binary} --version should print ${manifest.version}, but printed:\n${output}`);
     return 1;
   }
   await writePlayground(dirname(binary));
@@ -78,7 +78,7 @@ async function compileHere(kind: "here" | "script", binary: string): Promise<num
   const { digest, bytes } = await digestOf(binary);
   print(`${digest}  ${binary}`);
   const madeIn = `made in ${((performance.now() - begin) / 1000).toFixed(1)} s`;
-  print(`quartet ${deno.version}, ${megabytes(bytes)}, ${madeIn}`);
+  print(`quartet ${manifest.version}, ${megabytes(bytes)}, ${madeIn}`);
   return 0;
 }
 
@@ -98,7 +98,7 @@ async function compileSystems(targets: readonly Target[]): Promise<number> {
   const sums: string[] = [];
   const missing: string[] = [];
   for (const target of targets) {
-    const name = binaryName(deno.version, target);
+    const name = binaryName(manifest.version, target);
     const path = join(directory, name);
     try {
       // Why: the binary of an earlier run must not be mistaken for the new one.
@@ -122,14 +122,14 @@ async function compileSystems(targets: readonly Target[]): Promise<number> {
   return 1;
 }
 
-/** Runs the binary. Resolves to undefined if the output has the version in deno.json, else to the output. */
+/** Runs the binary. Resolves to undefined if the output has the version in package.json, else to the output. */
 async function checkVersion(binary: string): Promise<string | undefined> {
   // A script needs a Deno, and with npx there may be none in PATH.
   const PATH = [dirname(Deno.execPath()), Deno.env.get("PATH")].join(Deno.build.os === "windows" ? ";" : ":");
   const { stdout, stderr } = await new Deno.Command(binary, { args: ["--version"], env: { PATH } }).output();
   const decoder = new TextDecoder();
   const output = decoder.decode(stdout) + decoder.decode(stderr);
-  return output.includes(deno.version) ? undefined : output;
+  return output.includes(manifest.version) ? undefined : output;
 }
 
 async function digestOf(path: string): Promise<{ digest: string; bytes: number }> {

@@ -4,7 +4,7 @@
  * @module
  */
 import { dirname, join } from "@std/path";
-import deno from "../deno.json" with { type: "json" };
+import manifest from "../package.json" with { type: "json" };
 import { ignoreMissing } from "../src/cli/local/os_process.ts";
 import { shellWord } from "../src/cli/text/shell.ts";
 import { bundleProgram } from "./compile/binary.ts";
@@ -12,7 +12,6 @@ import { bundleFile } from "./compile/bundler.ts";
 import { CompileError } from "./compile/deno.ts";
 import { NOTICES_FILE, noticesOf } from "./compile/notices.ts";
 import { writeDeclarations } from "./package/declarations.ts";
-import { DENO_VERSION } from "./package/find_deno.ts";
 import { conditionsOf, ENTRIES, legacyFields, writeJson, writeModules } from "./package/modules.ts";
 import { writeTarball } from "./package/tarball.ts";
 import { packPlayground, writePlayground } from "./playground.ts";
@@ -25,7 +24,7 @@ import { answerWords } from "./task.ts";
  * machines lack. The name of the copy has the version, because Yarn 1 caches a tarball by its name.
  */
 export function installCommands(tarball: string): string[] {
-  const copy = `vendor/quartet-${deno.version}.tgz`;
+  const copy = `vendor/quartet-${manifest.version}.tgz`;
   return ["mkdir -p vendor", `cp ${shellWord(tarball)} ${copy}`, `npm install ./${copy}`];
 }
 
@@ -33,6 +32,8 @@ const HELP = `Makes the npm package: the client library with its types, and the 
 
   deno task package               make dist/npm, and two tarballs with the same files
   npm install -g ./dist/npm.tgz   install only the command
+  deno task package --in-place    make dist/npm, and point package.json at it; npm runs this in its own
+                                  clone when it installs from git
 
 To install it in the folder of an application:
 
@@ -46,34 +47,28 @@ const PROGRAMS = [
   { path: "bin/watchdog.js", source: "src/testing/watchdog_main.ts", head: "" },
 ];
 
-/** The content of `package.json`, without the dependency on Deno. */
-function manifest(): Record<string, unknown> {
-  const { name, version } = deno;
-  return {
-    name,
-    version,
-    description: "Client library and command-line tool for quartet, a replicated key-value store",
-    license: "MIT",
-    type: "module",
-    sideEffects: false,
-    engines: { ["node"]: ">=26" },
-    bin: { quartet: "bin/quartet.js" },
-    ...legacyFields("client", "."),
-    exports: Object.fromEntries(
-      Object.keys(ENTRIES).map((entry) => [entry === "client" ? "." : `./${entry}`, conditionsOf(entry)]),
-    ),
-  };
+/** The fields of `package.json` that lead to the built modules. `top` is the path from that file to the build. */
+function moduleFields(top: string): Record<string, unknown> {
+  const exports = Object.keys(ENTRIES).map((entry) => [
+    entry === "client" ? "." : `./${entry}`,
+    conditionsOf(entry, top),
+  ]);
+  return { ...legacyFields("client", top), exports: Object.fromEntries(exports) };
+}
+
+/** The `package.json` inside the build, without the dependency on Deno. */
+function clientManifest(): Record<string, unknown> {
+  const { name, version, description, license, type, engines } = manifest;
+  const common = { name, version, description, license, type, engines };
+  return { ...common, sideEffects: false, bin: { quartet: "bin/quartet.js" }, ...moduleFields(".") };
 }
 
 /** Builds the package in `directory`, replacing any previous contents. Throws `CompileError`. */
-export async function makePackage(directory: string): Promise<void> {
+async function build(directory: string): Promise<void> {
   ignoreMissing(() => Deno.removeSync(directory, { recursive: true }));
   const steps = await Promise.allSettled([
-    writeDeclarations(join(directory, "lib/types")).then((problem) => {
-      if (problem !== undefined) throw new CompileError(`cannot generate the type declarations:\n${problem}`);
-    }),
+    writeDeclarations(join(directory, "lib/types")),
     writeModules(directory),
-    writePlayground(dirname(directory)),
     packPlayground().then((playground) => bundleProgram(join(directory, "main.js"), playground)),
     ...PROGRAMS.map(async ({ path, source, head }) => {
       const output = join(directory, path);
@@ -93,23 +88,51 @@ export async function makePackage(directory: string): Promise<void> {
   }
   await Deno.copyFile(join(ROOT, "LICENSE"), join(directory, "LICENSE"));
   await Deno.copyFile(join(ROOT, "scripts/package/readme.md"), join(directory, "README.md"));
-  await pack(directory, `${directory}-client.tgz`, manifest());
-  await pack(directory, `${directory}.tgz`, { ...manifest(), optionalDependencies: { deno: DENO_VERSION } });
+  await writeJson(join(directory, "package.json"), clientManifest());
 }
 
-/** Makes a tarball. For a folder, npm would only create a link, and not install the dependencies. */
-async function pack(directory: string, tarball: string, content: unknown): Promise<void> {
-  await writeJson(join(directory, "package.json"), content);
-  await writeTarball(directory, tarball);
+/**
+ * Builds the package in `directory`, and beside it the playground and both tarballs. For a folder, npm would only create
+ * a link, and not install the dependencies. Throws `CompileError`.
+ */
+export async function makePackage(directory: string): Promise<void> {
+  await build(directory);
+  await writePlayground(dirname(directory));
+  await writeTarball(directory, `${directory}-client.tgz`);
+  const { optionalDependencies } = manifest;
+  await writeJson(join(directory, "package.json"), { ...clientManifest(), optionalDependencies });
+  await writeTarball(directory, `${directory}.tgz`);
+}
+
+/**
+ * Turns this clone into the package, for an installation from git. Until then its `package.json` exports only
+ * `unbuilt.js`, which explains a blocked build. Throws `CompileError`.
+ */
+async function makeInPlace(): Promise<void> {
+  // npm before 12 passes `-g` on to its preparation of the clone. It would link to the clone, delete that, and succeed.
+  const { _PACOTE_NO_PREPARE_: preparedUrl, npm_config_global, npm_config_install_links } = Deno.env
+    .toObject();
+  if (preparedUrl && npm_config_global === "true" && npm_config_install_links !== "true") {
+    throw new CompileError("this npm cannot install a git URL with -g alone; add --install-links");
+  }
+  await build(join(ROOT, "dist/npm"));
+  // Build only once: npm would run `prepare` again, and pnpm then runs `prepack`, which only Yarn 4 needs.
+  const scripts = { prepack: "exit 0" };
+  await writeJson(join(ROOT, "package.json"), { ...manifest, ...moduleFields("./dist/npm"), scripts });
 }
 
 if (import.meta.main) {
-  const answered = answerWords(Deno.args, HELP);
+  const isInPlace = Deno.args.join(" ") === "--in-place";
+  const answered = isInPlace ? undefined : answerWords(Deno.args, HELP);
   if (answered !== undefined) Deno.exit(answered);
   try {
-    await makePackage(join(ROOT, "dist/npm"));
-    print(`made ${deno.name} ${deno.version}; install it in the folder of an application:`);
-    for (const command of installCommands(join(ROOT, "dist/npm.tgz"))) print(command);
+    if (isInPlace) {
+      await makeInPlace();
+    } else {
+      await makePackage(join(ROOT, "dist/npm"));
+      print(`made ${manifest.name} ${manifest.version}; install it in the folder of an application:`);
+      for (const command of installCommands(join(ROOT, "dist/npm.tgz"))) print(command);
+    }
   } catch (error) {
     if (!(error instanceof CompileError)) throw error;
     printError(`not made: ${error.message.trimEnd()}`);

@@ -4,7 +4,7 @@
  * @module
  */
 import { dirname, join, resolve } from "@std/path";
-import deno from "../deno.json" with { type: "json" };
+import manifest from "../package.json" with { type: "json" };
 import { attempt } from "../src/base/attempt.ts";
 import { endProcess, identify, type OsProcess } from "../src/cli/local/os_process.ts";
 import { parseArguments, UsageError } from "../src/cli/text/arguments.ts";
@@ -149,7 +149,7 @@ function stepsOf(trial: Trial): Record<string, () => Promise<unknown>> {
   const client = (...args: string[]): Promise<string> =>
     trial.run("client", "--tls", "--timeout", "30s", ...args);
   return {
-    "print the version": async () => expectText(await trial.run("--version"), `quartet ${deno.version}`),
+    "print the version": async () => expectText(await trial.run("--version"), `quartet ${manifest.version}`),
     "print the notices": async () =>
       expectText(await trial.run("help", "notices"), "Permission is hereby granted"),
     "start three replicas with TLS": async () => {

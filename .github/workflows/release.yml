@@ -31,7 +31,7 @@ jobs:
     permissions:
       contents: read
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       # Before Deno 2.9.4, a binary for Windows may not start.
@@ -43,8 +43,8 @@ jobs:
       - name: Refuse a tag that differs from the version
         if: github.event_name == 'push'
         run: |
-          version=$(jq -j .version deno.json)
-          [ "$GITHUB_REF_NAME" = "v$version" ] || { echo "the tag must be v$version, as in deno.json"; exit 1; }
+          version=$(jq -j .version package.json)
+          [ "$GITHUB_REF_NAME" = "v$version" ] || { echo "the tag must be v$version, as in package.json"; exit 1; }
       - run: deno task compile --target ${{ matrix.system }}
       - run: deno task smoke dist/quartet-*-${{ matrix.system }}*
       - if: matrix.system == 'linux-x64'

@@ -119,10 +119,6 @@ class TcpConn {
   setNoDelay(): void {
     this.socket.setNoDelay();
   }
-
-  unref(): void {
-    this.socket.unref();
-  }
 }
 
 function connect(

@@ -35,13 +35,13 @@ const LATE_IMPORT = /\bawait import\(("node:[^"]+")\)/g;
 /** The comment with which the bundler names a file of `esm/`, by its path from the repository. */
 const ESM_PATH = /^\/\/ .*\/(?=esm\/[\w-]+\.js$)/gm;
 
-/** The conditions of an entry in `exports` of `package.json`. */
-export function conditionsOf(entry: string): Record<string, unknown> {
+/** The conditions of an entry in `exports` of `package.json`. `top` is the path to the package. */
+export function conditionsOf(entry: string, top: string): Record<string, unknown> {
   return {
-    types: { import: `./lib/${entry}.d.mts`, require: `./lib/${entry}.d.ts` },
-    module: `./esm/${entry}.js`,
-    import: `./lib/${entry}.mjs`,
-    require: `./lib/${entry}.js`,
+    types: { import: `${top}/lib/${entry}.d.mts`, require: `${top}/lib/${entry}.d.ts` },
+    module: `${top}/esm/${entry}.js`,
+    import: `${top}/lib/${entry}.mjs`,
+    require: `${top}/lib/${entry}.js`,
   };
 }
 

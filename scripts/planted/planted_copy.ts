@@ -10,7 +10,7 @@ import { type BugName, bugOf } from "./bugs.ts";
 const MARK = "QUARTET_PLANTED";
 
 /** The files and directories that are copied by default. */
-const PARTS = ["deno.json", "main.ts", "src", "scripts", "tests"];
+const PARTS = ["deno.json", "package.json", "main.ts", "src", "scripts", "tests"];
 
 /** One copy of the code. Disposing deletes the copy. */
 export class PlantedCopy implements AsyncDisposable {

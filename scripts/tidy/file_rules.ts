@@ -10,6 +10,7 @@ const BARRELS = new Set(["index.ts", "mod.ts"]);
 const TOP_LEVEL = [
   "deno.json",
   "deno.lock",
+  "package.json",
   "main.ts",
   "src",
   "tests",

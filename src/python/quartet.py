@@ -36,7 +36,7 @@ from typing import (Any, Callable, ContextManager, Final, Generator, ItemsView, 
                     NamedTuple, TypeVar, Union, ValuesView, cast)
 from urllib.parse import quote, urlencode, urlsplit
 
-__version__ = "0.15.0"
+__version__ = "0.16.0"
 
 Key = Union[str, int]  # an integer in a keyspace with byte keys
 Duration = Union[float, timedelta, str]  # seconds, or text with a unit, such as "30m"

@@ -147,7 +147,7 @@ async function openPictures(page: Page, url: string): Promise<void> {
     // Durations may have changed since the file was drawn.
     const wordsOf = (text: string): string => text.replaceAll(/\b\d+\b/g, "N");
     // The playground draws the whole ring, and not the walk. Both name the replicas that it finds.
-    const holders = /\|(r\d, [^|]*)/.exec(drawn)?.[1]!.replaceAll(",", "");
+    const holders = /\|(r\d, [^|]*)/.exec(drawn)?.[1]?.replaceAll(",", "");
     const isSame = (each: string): boolean =>
       name === "ring"
         ? each.startsWith(`cart|${holders}|`)

@@ -3,6 +3,7 @@ import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/as
 import { basename, join, toFileUrl } from "@std/path";
 import { existsSync } from "node:fs";
 import deno from "../../deno.json" with { type: "json" };
+import manifest from "../../package.json" with { type: "json" };
 import { filesIn } from "../../scripts/compile/bundler.ts";
 import { installCommands, makePackage } from "../../scripts/package.ts";
 import { ENTRIES } from "../../scripts/package/modules.ts";
@@ -166,18 +167,18 @@ function entriesThatLoadDeno(folder: string): string[] {
   });
 }
 
-/** Types the first commands of `applications.md`, and then runs `npm ci` as on a machine without the sources. */
+/** Types the commands of `install.md` for a machine without a network, and then runs `npm ci` as on a machine without the sources. */
 async function installAndMove(tarball: string): Promise<void> {
   const folder = await makeFolder();
-  const page = await Deno.readTextFile(join(ROOT, "src/manual/applications.md"));
-  const commands = /^```sh\n([^]*?)\n```$/m.exec(page)![1]!;
+  const page = await Deno.readTextFile(join(ROOT, "src/manual/install.md"));
+  const commands = /^mkdir -p vendor\n[^]*?(?=\n```$)/m.exec(page)![0];
   assertEquals(
     commands.split("\n"),
-    installCommands("PATH/dist/npm.tgz"),
+    installCommands("PATH/dist/npm-client.tgz"),
     "deno task package prints the same",
   );
   await Deno.mkdir(join(folder, "sources/dist"), { recursive: true });
-  await Deno.copyFile(tarball, join(folder, "sources/dist/npm.tgz"));
+  await Deno.copyFile(tarball, join(folder, "sources/dist/npm-client.tgz"));
   const application = join(folder, "application");
   await Deno.mkdir(application);
   await Deno.writeTextFile(join(application, "package.json"), "{}");
@@ -196,7 +197,7 @@ async function runDenoExamples(tarball: string): Promise<void> {
   for (const [index, [, code]] of [...page.matchAll(/^```ts\n([^]*?)^```$/gm)].entries()) {
     await Deno.writeTextFile(join(folder, names[index]!), code!);
   }
-  const commands = /^```sh\n([^]*?)^```$/m.exec(page)![1]!.replace("PATH/dist/npm-client.tgz", tarball);
+  const commands = /^```sh\n([^]*?)^```$/m.exec(page)![1]!.replace("git+URL", tarball);
   assertMatch(await run(folder, "sh", "-ec", commands), /^ok \| 2 passed/m);
   await Deno.remove(folder, { recursive: true });
 }
@@ -214,7 +215,7 @@ Deno.test(
     assert(!existsSync(join(folder, "node_modules/deno")));
     assertEquals(
       await run(folder, "npx", "quartet", "--version"),
-      `quartet ${buildText(deno.version, commitOf(ROOT))}\n`,
+      `quartet ${buildText(manifest.version, commitOf(ROOT))}\n`,
     );
     assertStringIncludes(await run(folder, "npx", "quartet", "replica", "--help"), "USAGE");
     await Deno.writeTextFile(join(folder, "application.mjs"), APPLICATION);
@@ -235,6 +236,18 @@ Deno.test(
       const paths = filesIn(join(folder, "made")).map((path) => `made/${path}`);
       assertEquals(paths.filter((path) => traces.some((trace) => read(path).includes(trace))), []);
     });
+    await t.step(
+      "unbuilt.js has the names of all entries, and both manifests the name of the package",
+      async () => {
+        const entries = await Promise.all(Object.values(ENTRIES).map((source) => import(`../../${source}`)));
+        const unbuilt = Deno.readTextFileSync(join(ROOT, "scripts/package/unbuilt.js"));
+        assertEquals(
+          new Set(unbuilt.match(/(?<=^export const )\w+/gm)),
+          new Set(entries.flatMap(Object.keys)),
+        );
+        assertEquals(deno.name, manifest.name);
+      },
+    );
     await t.step("only quartet-kv/testing leads a bundler to the Deno executable", () => {
       for (const format of ["esm", "lib"]) {
         assertEquals(entriesThatLoadDeno(join(folder, "made", format)), ["testing"], format);

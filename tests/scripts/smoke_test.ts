@@ -1,14 +1,14 @@
 /** The smoke test, on a program that is played by a shell script. @module */
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
-import deno from "../../deno.json" with { type: "json" };
+import manifest from "../../package.json" with { type: "json" };
 import { unless, WHY_NOT_LINUX } from "../harness/abilities.ts";
 import { runCommand } from "../harness/processes.ts";
 
 /** Its child keeps the output open until the smoke test removes the working directory, or else complains. */
 const PROGRAM = `#!/bin/sh
 [ "$1" = --version ] || exit 3
-echo quartet ${deno.version}
+echo quartet ${manifest.version}
 (
   for second in $(seq 20); do [ -d "$PWD" ] || exit; sleep 1; done
   touch "$0.waited"

@@ -236,8 +236,8 @@ Deno.test("a closed pipe is no error, but every other failed write is", () => {
   assertThrows(() => writeAll(full, "hello"), OutputLostError, "No space left on device");
 });
 
-Deno.test("the version is the one in deno.json", async () => {
-  const text = await Deno.readTextFile(new URL("../../../deno.json", import.meta.url));
+Deno.test("the version is the one in package.json", async () => {
+  const text = await Deno.readTextFile(new URL("../../../package.json", import.meta.url));
   assertEquals((JSON.parse(text) as { version: string }).version, QUARTET_VERSION);
 });
 
