@@ -58,9 +58,9 @@ function moduleFields(top: string): Record<string, unknown> {
 
 /** The `package.json` inside the build, without the dependency on Deno. */
 function clientManifest(): Record<string, unknown> {
-  const { name, version, description, license, type, engines } = manifest;
-  const common = { name, version, description, license, type, engines };
-  return { ...common, sideEffects: false, bin: { quartet: "bin/quartet.js" }, ...moduleFields(".") };
+  const { name, version, description, license, type, sideEffects, engines } = manifest;
+  const common = { name, version, description, license, type, sideEffects, engines };
+  return { ...common, bin: { quartet: "bin/quartet.js" }, ...moduleFields(".") };
 }
 
 /** Builds the package in `directory`, replacing any previous contents. Throws `CompileError`. */
@@ -128,6 +128,7 @@ if (import.meta.main) {
   try {
     if (isInPlace) {
       await makeInPlace();
+      print("this clone is now the npm package; before you commit, run git restore package.json");
     } else {
       await makePackage(join(ROOT, "dist/npm"));
       print(`made ${manifest.name} ${manifest.version}; install it in the folder of an application:`);

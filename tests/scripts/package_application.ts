@@ -26,7 +26,7 @@ import { rateLimit } from "express-rate-limit";
 import session from "express-session";
 import Keyv from "keyv";
 import { Keyv as Keyv6 } from "keyv6";
-import { type Change, connect, type Entry, type KeysOptions } from "quartet-kv";
+import { type Change, connect, type Entry, type KeysOptions, type KvClient } from "quartet-kv";
 import { RateLimitStore } from "quartet-kv/express-rate-limit";
 import { createSessionStore } from "quartet-kv/express-session";
 import { KeyvStore } from "quartet-kv/keyv";
@@ -44,6 +44,7 @@ export const listings = (either: string | KeysOptions) => [client.keys(either), 
 export const counts: Promise<number>[] = ["a", "b"].map(client.count.bind(client));
 export const entries: AsyncIterable<Entry> = client.scan("a");
 export const changes: AsyncIterable<Change> = client.watch("a");
+export const wrapped: KvClient = Object.freeze(client);
 session({ store: createSessionStore(session, { client }), secret: "s" });
 rateLimit({ store: new RateLimitStore({ client }) });
 new Keyv({ store: new KeyvStore({ client }) });
