@@ -16,6 +16,7 @@ import { ClientValues } from "../../sim/clients/values.ts";
 import { pauseFor } from "../text/stop_signal.ts";
 import type { WorkloadCluster } from "./cluster.ts";
 import type { HistoryWriter } from "./history_writer.ts";
+import { valuePrefix } from "./keys.ts";
 import type { WorkloadPlan } from "./plan.ts";
 
 /** Pause after a failed request, so that the history does not fill up with failures. */
@@ -138,7 +139,7 @@ export class WorkloadClients {
         siblings: keyspace.siblings,
         isStrong,
       }],
-      nextValue: () => `${run}.${++this.#valueCount}`,
+      nextValue: () => `${valuePrefix(run, keyspace)}.${++this.#valueCount}`,
       firstMs: 0,
       meanMs: plan.clients * 1000 / plan.rate,
     });

@@ -23,6 +23,7 @@ import type { WorkloadClients } from "./clients.ts";
 import type { WorkloadCluster } from "./cluster.ts";
 import type { ClusterWatch } from "./cluster_watch.ts";
 import type { HistoryWriter } from "./history_writer.ts";
+import { unreadFailure } from "./keys.ts";
 
 /** The client number under which writes from before the workload are recorded. */
 export const CLIENT_BEFORE = 0;
@@ -61,16 +62,8 @@ export type Comparison = "equal" | "different" | "skipped";
 export async function recordBefore(ends: WorkloadEnds): Promise<Result<number, Failure>> {
   const { history, watch } = ends;
   const view = await look(ends);
-  const [silent] = view.failures;
-  if (silent !== undefined) {
-    const [id, { code, message }] = silent;
-    return fail({
-      code,
-      message: `cannot read the existing values from ${id}: ${message}; the history needs them. ` +
-        "A workload on text keys uses new keys, and does not need to read any",
-      definite: true,
-    });
-  }
+  const failure = unreadFailure(view);
+  if (failure !== undefined) return fail(failure);
   const writes = view.keys.flatMap(({ key, held }) => versionsOf(key, held));
   writes.sort(({ version: a }, { version: b }) => compareVersions(a, b));
   const untilMs = history.nowMs();

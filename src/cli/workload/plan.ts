@@ -8,7 +8,7 @@ import type { FlagRules, FlagValues, TypedFlag } from "../text/syntax.ts";
 import { levelFlag } from "../verbs/data/keys.ts";
 
 /** The number of keys in a keyspace with byte keys. */
-const BYTE_KEYS_MAX = 256;
+export const BYTE_KEYS_MAX = 256;
 
 const KEYS_MAX = 10_000;
 

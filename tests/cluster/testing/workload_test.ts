@@ -19,6 +19,9 @@ import {
 } from "../../harness/workload_process.ts";
 import { ECHO_MS } from "../../../src/base/interrupts.ts";
 
+/** A value of an earlier workload. */
+const EARLIER = "workload-0123abcd.1";
+
 const RATE = ["--rate", "300"];
 
 function workload(cluster: LocalCluster, history: string, ...flags: string[]): Promise<CommandResult> {
@@ -31,7 +34,7 @@ clusterTest(
   async (cluster) => {
     using client = new ClusterClient(cluster);
     // The history must contain this earlier write, or reads of it would be violations.
-    await client.expect("r1", { op: "put", key: 1, value: "before", level: "ALL" });
+    await client.expect("r1", { op: "put", key: 1, value: EARLIER, level: "ALL" });
     const history = join(cluster.directory, "history.ndjson");
     const levels = ["--write-level", "TWO", "--read-level", "THREE", "--keys", "8"];
     await using running = new WorkloadProcess(cluster.config, history, ...RATE, "--seed", "7", ...levels);
@@ -54,7 +57,7 @@ clusterTest(
     const faults = lines.filter(({ type }) => type === "fault");
     assert(faults.some(({ replicas }) => (replicas as string[]).includes("r3")), JSON.stringify(faults));
     assertEquals(lines.filter(({ type }) => type === "clocks").length, 1);
-    assert(lines.some(({ type, value }) => type === "invoke" && value === "before"));
+    assert(lines.some(({ type, value }) => type === "invoke" && value === EARLIER));
 
     // Change the last get of a client to a value that was never written.
     const changed = lines.findLastIndex(({ type, value }) => type === "ok" && typeof value === "string");
@@ -162,7 +165,7 @@ clusterTest(
   "A workload reports all operations that check counts",
   { inProcess: true, replicas: 3 },
   async (cluster) => {
-    assertEquals((await cluster.client("put", "0", "before", "all")).code, 0);
+    assertEquals((await cluster.client("put", "0", EARLIER, "all")).code, 0);
     const history = join(cluster.directory, "history.ndjson");
     const words = ["--seconds", "1", "--keys", "4", "--clients", "2", "--history", history];
     const { code, stdout, stderr } = await cluster.client("workload", ...words);
@@ -177,6 +180,32 @@ clusterTest(
     );
     const judged = await runQuartet(["client", "check", history]);
     assertMatch(judged.stdout, new RegExp(`^ok {2}${Number(own) + 5} operations on 4 keys by 4 clients`));
+  },
+);
+
+clusterTest(
+  "A workload keeps the values of others in byte keys, and uses its own keys again",
+  { inProcess: true, replicas: 2 },
+  async (cluster) => {
+    const kept = { 0: "hello", 2: "20240101.5", 3: "" };
+    for (const [key, value] of Object.entries(kept)) {
+      assertEquals((await cluster.client("put", key, value)).code, 0);
+    }
+    const history = join(cluster.directory, "history.ndjson");
+    for (const run of ["first", "second"]) {
+      const { code, stdout } = await workload(cluster, history, "--seconds", "0.5", "--keys", "3");
+      assertEquals(code, 0, stdout);
+      const invoked = (await historyLines(history)).filter(({ type }) => type === "invoke");
+      assertEquals([...new Set(invoked.map(({ key }) => String(key)))].sort(), ["1", "4", "5"], run);
+    }
+    const refused = await cluster.client("workload", "--history", history, "--keys", "256");
+    assertEquals(refused.code, 2);
+    assertStringIncludes(refused.stderr, "use --keys 253");
+    assertEquals((await runQuartet(["client", "check", history])).code, 0, "the last history is kept");
+    assertEquals((await workload(cluster, history, "--seconds", "0.5", "--keys", "253")).code, 0);
+    for (const [key, value] of Object.entries(kept)) {
+      assertEquals((await cluster.client("get", key)).stdout, `${value}\n`);
+    }
   },
 );
 
@@ -215,12 +244,13 @@ clusterTest(
   { inProcess: true, replicas: 2 },
   async (cluster) => {
     const history = join(cluster.directory, "history.ndjson");
+    const before = "an older history";
+    await Deno.writeTextFile(history, before);
     await cluster.stop("r2");
     const partial = await workload(cluster, history, "--seconds", "1", "--write-level", "ONE");
     assertEquals(partial.code, 5, partial.stdout);
     assertMatch(JSON.parse(partial.stdout).message, /^cannot read the existing values from r2: /);
     await cluster.stop("r1");
-    const before = await Deno.readTextFile(history);
     const none = await workload(cluster, history, "--seconds", "1");
     assertEquals(none.code, 5, none.stdout);
     // An older history is kept if the cluster is down.
