@@ -228,6 +228,23 @@ Deno.test("the unit allows the system calls for the memory protection keys of V8
   assertMatch(unit, /^SystemCallFilter=.* @pkey\b/m);
 });
 
+Deno.test(unless(WHY_NOT_LINUX, "the unit refuses to start without its data directory"), async () => {
+  const unit = await Deno.readTextFile(join(LAB, "quartet@.service"));
+  assertMatch(unit, /^RequiresMountsFor=\/var\/lib\/quartet\/%i$/m);
+  const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
+  try {
+    const guard = /^ExecStartPre=(.*)$/m.exec(unit)![1]!.replaceAll("/var/lib/quartet/%i", "r1");
+    const run = (): Promise<CommandResult> => runCommand("sh", ["-c", `cd "$0" && ${guard}`, directory]);
+    const refused = await run();
+    assertEquals(refused.code, 1);
+    assertStringIncludes(refused.stderr, "r1 is missing; mount its volume");
+    await Deno.mkdir(join(directory, "r1"));
+    assertEquals((await run()).code, 0);
+  } finally {
+    await Deno.remove(directory, { recursive: true });
+  }
+});
+
 Deno.test("only damaged data ends the restarts of the unit", async () => {
   const unit = await Deno.readTextFile(join(LAB, "quartet@.service"));
   assertMatch(unit, /^RestartPreventExitStatus=9$/m);

@@ -135,6 +135,7 @@ async function recover(site: Site): Promise<void> {
   await site.start("r3", example("--rebuild"));
   await site.run("wait up");
   await site.loseDisks("r2", "r3");
+  await site.run("quartet /var/lib/quartet/r3");
   await Promise.all([site.start("r2"), site.systemctl("restart quartet@r3")]);
   await site.start("r1", example("--accept-loss"));
   await site.run("wait up --timeout 1m", "wait up --timeout 10m", "wait converged");
