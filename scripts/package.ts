@@ -6,7 +6,7 @@
 import { dirname, join } from "@std/path";
 import manifest from "../package.json" with { type: "json" };
 import { ignoreMissing } from "../src/cli/local/os_process.ts";
-import { shellWord } from "../src/cli/text/shell.ts";
+import { shellWord } from "../src/base/shell_word.ts";
 import { bundleProgram } from "./compile/binary.ts";
 import { bundleFile } from "./compile/bundler.ts";
 import { CompileError } from "./compile/deno.ts";

@@ -198,6 +198,7 @@ const EDGES = [
   "backup/files",
   "base/permission.ts",
   "base/real_time.ts",
+  "base/shell_word.ts",
   "client/warning.ts",
   "client/connection.ts",
   "client/tcp_link.ts",

@@ -20,3 +20,8 @@ export function isAddress(text: string): boolean {
 export function isIpAddress(host: string): boolean {
   return /^[0-9.]+$|:/.test(host);
 }
+
+/** Whether a host is a wildcard address such as `0.0.0.0`, which other members cannot connect to. */
+export function isAnyAddress(host: string): boolean {
+  return /^(0(\.0){0,3}|\[?[0:]*:[0:]*\]?)$/.test(host);
+}

@@ -129,6 +129,11 @@ export function isTlsRequired(content: ClusterTable): boolean {
   return !["off", "preferred"].includes(plainWord(String(tls)));
 }
 
+/** Whether a cluster file writes the setting `tls` out. */
+export function namesTls(content: ClusterTable): boolean {
+  return Object.hasOwn(content.settings ?? {}, "tls");
+}
+
 /** The `[[replica]]` tables of a cluster file. Requires: the content is valid. */
 export function memberTables(content: ClusterTable): readonly (ClusterTable & { readonly id: string })[] {
   return content.replica as (ClusterTable & { readonly id: string })[];

@@ -1,4 +1,5 @@
 /** Keeps the certificate of a replica current: issues it from the secret, or reads it from the operator's files. @module */
+import { isAnyAddress } from "../base/address.ts";
 import { advised, type Problem, ProblemError } from "../base/problem.ts";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { type ClusterConfig, isLoopback, type TlsFiles } from "../config/cluster.ts";
@@ -120,9 +121,8 @@ export class Certificates {
   }
 
   async #take(): Promise<void> {
-    const { secret, tlsFiles, isFromEnvironment, settings } = this.#config;
-    const problem = runtimeProblem() ??
-      (isFromEnvironment ? { message: "a cluster without a cluster file has no TLS" } : undefined);
+    const { secret, tlsFiles, settings } = this.#config;
+    const problem = runtimeProblem();
     if (problem !== undefined) throw new ProblemError(problem);
     const isGuessable = secret !== undefined && tlsFiles === undefined && !isGenerated(secret);
     if (secret === undefined || isGuessable) {
@@ -149,6 +149,8 @@ export class Certificates {
     // every member, even to members that are added later.
     const shared = members.flatMap(({ httpHosts = [] }) => httpHosts);
     const hosts = [...listening, ...shared, ...listening.some(isLoopback) ? ["localhost"] : []];
+    // Name loopback for a wildcard address, which is no name that a client would connect to.
+    if (listening.some(isAnyAddress)) hosts.push("localhost", "127.0.0.1", "::1");
     const earlier = this.#config.agreement?.certificates ?? [];
     const issued = JSON.stringify([hosts, earlier, Math.floor(Date.now() / RENEW_MS)]);
     if (issued === this.#source) return undefined;

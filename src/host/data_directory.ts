@@ -3,6 +3,7 @@
  * @module
  */
 import type { ClusterConfig } from "../config/cluster.ts";
+import { modeAdvice, replicaAccount } from "../config/file/mode_advice.ts";
 import { isOpenToOthers, modeText } from "../config/file/secret.ts";
 import { type ConfigurationStart, startKeysProblem } from "../replica/configuration/stored.ts";
 import type { Engine } from "../storage/engine.ts";
@@ -33,7 +34,8 @@ export async function openLockedDisk(directory: string): Promise<DenoDisk> {
 export async function warnOfLooseMode(directory: string, log: Log): Promise<void> {
   const found = await Deno.stat(directory);
   if (!isOpenToOthers(found)) return;
-  log.write("warn", "other users have access to the data directory; run chmod 700 on it", {
+  const advice = modeAdvice(directory, found, replicaAccount(directory));
+  log.write("warn", `other users have access to the data directory; ${advice}`, {
     data: directory,
     mode: modeText(found),
   });

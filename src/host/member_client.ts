@@ -12,8 +12,10 @@ import { agreedIn, type ConfigStatus } from "../protocol/agreed.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Reply } from "../protocol/reply.ts";
 import type { Request } from "../protocol/request.ts";
+import { isGenerated } from "../protocol/secret_text.ts";
 import type { Known } from "../messages/configuration.ts";
 import { connectSharingLookup } from "../transport/connection/lookups.ts";
+import { authorityCertificate } from "../transport/tls/issue.ts";
 
 /** All connections are closed if no new request is sent within the time limit of the last request plus this time. */
 const IDLE_MS = 10_000;
@@ -72,6 +74,12 @@ export function memberCaller(config: ClusterConfig): Caller {
     areAllMembers: true,
     timeoutMs: settings.requestTimeoutMs,
   });
+}
+
+/** An HTTP client that trusts the authorities of the cluster's secrets. */
+export async function httpsClient({ secret = "", oldSecret = "" }: ClusterConfig): Promise<Deno.HttpClient> {
+  const authorities = [secret, oldSecret].filter(isGenerated).map((each) => authorityCertificate(each));
+  return Deno.createHttpClient({ caCerts: await Promise.all(authorities) });
 }
 
 /** The configuration in the reply to a `config` request; undefined for a failure or any other reply. */

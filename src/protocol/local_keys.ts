@@ -14,7 +14,7 @@ export const LOCAL_KEYS: readonly string[] = [
 
 /** The advice to copy the local keys. They must go at the top, because TOML assigns later lines to the last table. */
 export const KEEP_LOCAL_LINES =
-  "give the new file mode 600, and copy to its top any of these lines that the old file has";
+  "give the new file mode 600 and the same owner, and copy to its top any of these lines that the old file has";
 
 /** What to do before the output of `config` replaces a cluster file. */
 export const KEEP_LOCAL_KEYS: string = `${KEEP_LOCAL_LINES}: ${LOCAL_KEYS.join(", ")}`;

@@ -3,6 +3,7 @@
  * configuration, and waits until the replicas have carried it out (`replica/configuration/`).
  * @module
  */
+import { isAnyAddress } from "../base/address.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
 import { type Clock, pause, type Polling, until } from "../client/clock.ts";
 import { type ClusterTable, isWithout, memberTables } from "../config/agreed.ts";
@@ -12,7 +13,7 @@ import type { Backend, ChangedView, LiveView } from "../http/routes/route.ts";
 import type { ConfigStatus } from "../protocol/agreed.ts";
 import type { Failure } from "../protocol/failure.ts";
 import { NO_ADDRESS, type SeenServer, type ViewRequests } from "./view_requests.ts";
-import { isAnyAddress, isLinkLocal } from "./view_start.ts";
+import { isLinkLocal } from "./view_start.ts";
 
 /** Time limit for a change, which may copy a lot of data. */
 const CHANGE_MS = 120_000;
@@ -48,6 +49,11 @@ export class LiveMembers implements LiveView {
     this.#options = options;
     this.#requests = options.requests;
     this.#clock = options.clock;
+  }
+
+  /** The configuration with which this server runs. Requires: `serve` was called. */
+  get config(): Served["config"] {
+    return this.#backend.config;
   }
 
   serve(backend: Served): void {
@@ -239,7 +245,7 @@ function unavailable(message: string): Changed {
  * or `0.0.0.0`, and some send a URL.
  */
 function reachable(given: string, self: string): string {
-  const address = given.trim().toLowerCase().replace(/^http:\/\//, "").replace(/\/$/, "");
+  const address = given.trim().toLowerCase().replace(/^https?:\/\//, "").replace(/\/$/, "");
   const [, host = "", port = ""] = /^(.*):([0-9]+)$/.exec(address) ?? [];
   const isHere = /^(localhost|0\.0\.0\.0|\[::1?\])$/i.test(host);
   return isHere ? `${self.slice(0, self.lastIndexOf(":"))}:${port}` : address;

@@ -56,16 +56,21 @@ export async function openView(
   const addresses = config.members.map(({ http }) => placeText(http!));
   const self = addresses[config.members.findIndex((member) => member.id === id)]!;
   const copies = Number(env.get("K")) || undefined;
+  const requests = new ViewRequests(overHttp(() => live.config));
+  const live: LiveMembers = new LiveMembers({ self, copies, clock: REAL_CLOCK, requests });
   /** Builds the initial configuration (number 0) with the given members, instead of those in the environment. */
-  const firstWith = (members: readonly string[]): Result<Known, string> => {
+  const firstWith = (members: readonly string[], tls?: string): Result<Known, string> => {
     const changed = new Map([...env, ["VIEW", members.join()], ["IPPORT", self], ["PORT", ""]]);
+    if (tls !== undefined) changed.set("QUARTET_TLS", tls);
     const views = SPELLINGS.map((spell) => parseView(changed, spell));
     const other = views.find((each) => each.ok && each.value.id === id) ?? views[0]!;
     return other.ok ? ok({ number: 0, value: { content: other.value.config.content } }) : other;
   };
   const afterLeaving = async (): Promise<ConfigurationStart> => {
     onLeft(await emptyOut(dataDirectory));
-    const first = firstWith([self]);
+    // Keep TLS on if a command has turned it on, because this server still accepts the secret of the cluster.
+    const { tls } = live.config.settings;
+    const first = firstWith([self], tls === "off" ? undefined : tls);
     if (!first.ok) throw new TypeError(first.failure);
     const alone = startOf({ id, file, stored: undefined, isNew: true, joined: first.value });
     if (!alone.ok) throw new TypeError(alone.failure.message);
@@ -83,7 +88,7 @@ export async function openView(
     afterLeaving,
     file,
     oldView: view && firstWith(view.members),
-    view: new LiveMembers({ self, copies, clock: REAL_CLOCK, requests: new ViewRequests(overHttp(secret)) }),
+    view: live,
   });
 }
 

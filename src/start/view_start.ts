@@ -5,11 +5,17 @@
  * @module
  */
 import { join, resolve } from "@std/path";
-import { isAddress, splitAddress } from "../base/address.ts";
+import { isAddress, isAnyAddress, splitAddress } from "../base/address.ts";
 import { utf8ByteString } from "../base/bytes.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
 import { hash64, hexOf } from "../base/hash64.ts";
-import { type ClusterConfig, type HostAndPort, parseClusterConfig, placeText } from "../config/cluster.ts";
+import {
+  type ClusterConfig,
+  type HostAndPort,
+  parseClusterConfig,
+  placeText,
+  TLS_MODES,
+} from "../config/cluster.ts";
 import { MEMBERS_MAX } from "../protocol/limits.ts";
 
 /** The environment variables, for the help page. */
@@ -19,6 +25,7 @@ export const VIEW_ENVIRONMENT: readonly (readonly [name: string, meaning: string
   ["K", "number of members that hold copies (default: all); the others forward requests"],
   ["PORT", "without VIEW and IPPORT: a single replica with HTTP on 127.0.0.1:PORT"],
   ["QUARTET_HOST", "with PORT: the address to listen on instead of 127.0.0.1; 0.0.0.0 for all"],
+  ["QUARTET_TLS", "with VIEW or PORT: required, preferred or off; needed with a secret beyond loopback"],
   ["QUARTET_FAULTS", "with VIEW or PORT: true allows quartet client fault; needs a secret beyond loopback"],
 ];
 
@@ -65,6 +72,10 @@ export function parseView(
   if (!count.ok) return count;
   const faults = isSwitchedOn(env, "QUARTET_FAULTS");
   if (!faults.ok) return faults;
+  const tls = wordOf(env, "QUARTET_TLS");
+  if (!["", ...TLS_MODES].includes(tls)) {
+    return fail(`QUARTET_TLS=${tls} is invalid; allowed: ${TLS_MODES.join(", ")}`);
+  }
   const memberId = ({ host, port }: HostAndPort): string => idOf({ host: spell(host), port });
   const id = memberId(self);
   const parsed = parseClusterConfig({
@@ -87,6 +98,7 @@ export function parseView(
         coordination: "spread",
       },
     },
+    ...(tls !== "" && { settings: { tls } }),
   });
   if (!parsed.ok) return fail(`VIEW: ${parsed.failure.map(({ message }) => message).join("; ")}`);
   // Keep `faults`, the permission to inject faults, out of `content`. The members share `content`, so the permission
@@ -166,11 +178,6 @@ function parsePlace(name: string, text: string): Result<HostAndPort, string> {
     );
   }
   return placeAt(name, text, splitAddress(text).host, port);
-}
-
-/** Whether a host is a wildcard address such as `0.0.0.0`, which other members cannot connect to. */
-export function isAnyAddress(host: string): boolean {
-  return /^(0(\.0){0,3}|\[?[0:]*:[0:]*\]?)$/.test(host);
 }
 
 /** Whether an address is link-local, such as the address of a cloud metadata service. */

@@ -2,7 +2,13 @@
 import { assertEquals } from "@std/assert";
 import { Random } from "../../src/base/random.ts";
 import { type ClusterTable, memberTables } from "../../src/config/agreed.ts";
-import { editsBetween, editsText, placingEdits, withEdits } from "../../src/config/edits.ts";
+import {
+  differencesBetween,
+  editsBetween,
+  editsText,
+  placingEdits,
+  withEdits,
+} from "../../src/config/edits.ts";
 
 const SEEDS = Array.from({ length: 200 }, (_, seed) => seed);
 
@@ -56,5 +62,25 @@ Deno.test("Members, keyspaces and replication place keys; addresses, levels and 
   assertEquals(
     editsText(edits.filter((edit) => !placing.includes(edit))),
     "replica.r1.address, keyspace.main.default_level, settings.hints_per_second",
+  );
+});
+
+Deno.test("A default that is written out is no difference, and any other value is", () => {
+  const plain = { cluster: "lab", replica: [{ id: "r1", address: "127.0.0.1:1" }], keyspace: { main: {} } };
+  const main = { replication: 1, mode: "eventual", default_level: "quorum", hinted_handoff: true };
+  const settings = { tls: "off", request_timeout_ms: 2000 };
+  const full = { ...plain, faults: false, default_keyspace: "main", keyspace: { main }, settings };
+  assertEquals(differencesBetween(plain, full), []);
+  assertEquals(differencesBetween(full, plain), []);
+  const other = {
+    ...full,
+    faults: true,
+    replica: [{ id: "r1", address: "127.0.0.1:2" }],
+    keyspace: { main: { keys: "text" }, carts: { keys: "byte" } },
+    settings: { tls: "required" },
+  };
+  assertEquals(
+    editsText(differencesBetween(plain, other)),
+    "replica.r1.address, faults, keyspace.main.keys, keyspace carts, settings.tls",
   );
 });

@@ -4,7 +4,7 @@
  * @module
  */
 import { join } from "@std/path";
-import { shellWord } from "../../src/cli/text/shell.ts";
+import { shellWord } from "../../src/base/shell_word.ts";
 import { pickPlaces, type TestMember } from "../../src/testing/cluster_toml.ts";
 import { quartetProgram } from "../../src/testing/quartet_command.ts";
 import { AUTHORITY, Openssl } from "./certificate_sets.ts";

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { usualCommand } from "../../src/cli/replica/start_line.ts";
-import { shellWord } from "../../src/cli/text/shell.ts";
+import { shellWord } from "../../src/base/shell_word.ts";
 import type { ClusterConfig } from "../../src/config/cluster.ts";
 import { startCommand } from "../../src/http/dashboard/start_commands.ts";
 import type { Status } from "../../src/protocol/status.ts";

@@ -4,7 +4,7 @@
  */
 import { basename, fromFileUrl, isAbsolute, join, relative } from "@std/path";
 import { attempt } from "../../base/attempt.ts";
-import { shellWord } from "../text/shell.ts";
+import { shellWord } from "../../base/shell_word.ts";
 
 /**
  * The V8 flags for replicas, used with `deno run` and `deno compile`. By default, V8 lets garbage grow to several

@@ -16,6 +16,7 @@ import { checkpointName, checkpointNumbers } from "../../storage/recovery/checkp
 import { CorruptionError } from "../../storage/corruption.ts";
 import { checkOwner, DirectoryError, IDENTITY_FILES, LOCK_FILE } from "../../storage/identity.ts";
 import { readStore } from "../../storage/recovery/inspection.ts";
+import { modeAdvice, replicaAccount } from "../../config/file/mode_advice.ts";
 import { isOpenToOthers, modeText } from "../../config/file/secret.ts";
 import { bytesText } from "../../view/machines.ts";
 import { causeAndFix, FAIL_EXIT, failing, type Finding, fine, type Topic, warning } from "./finding.ts";
@@ -59,7 +60,7 @@ export async function checkDirectory(
         warning(
           "data",
           `other users have access to ${directory} (mode ${modeText(here)})`,
-          `run chmod 700 ${directory}`,
+          modeAdvice(directory, here, replicaAccount(directory)),
         ),
       );
     }

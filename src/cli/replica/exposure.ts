@@ -5,11 +5,12 @@
  */
 import { advised, type Problem } from "../../base/problem.ts";
 import type { ClusterConfig, Listen } from "../../config/cluster.ts";
+import { namesTls } from "../../config/agreed.ts";
+import { modeAdvice } from "../../config/file/mode_advice.ts";
 import { isReadableSecret, modeText, reachableText, secretProblem } from "../../config/file/secret.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { isGenerated } from "../../protocol/secret_text.ts";
 import { type ConfigurationStart, isUnjoined, runningConfig } from "../../replica/configuration/stored.ts";
-import { shellWord } from "../text/shell.ts";
 import { causeAndFix, FAIL_EXIT, failing, type Finding, type Topic } from "./finding.ts";
 
 /** What decides who can reach a replica that is about to start. */
@@ -20,6 +21,8 @@ export interface Exposure {
   readonly file: ClusterConfig;
   /** Whether the cluster file itself contains a secret that the replica accepts. */
   readonly isSecretInFile: boolean;
+  /** The user id under which the replica runs. */
+  readonly account: string | undefined;
   readonly listen: Listen;
   /** What allows a start without a secret: `--insecure`, or `QUARTET_INSECURE`. */
   readonly insecureBy: "flag" | "variable" | undefined;
@@ -57,45 +60,48 @@ function missingSecretProblem(
   return problem && advised(problem.text, problem.mend);
 }
 
-function readableSecretProblem({ path, isSecretInFile }: Exposure): Problem | undefined {
+function readableSecretProblem({ path, isSecretInFile, account }: Exposure): Problem | undefined {
   if (!isSecretInFile) return undefined;
   const file = Deno.statSync(path);
   if (!isReadableSecret(file)) return undefined;
   return advised(
     `other users have access to the secret in ${path} (mode ${modeText(file)})`,
-    `run chmod 600 ${shellWord(path)}, or mount it with mode 0440`,
+    `${modeAdvice(path, file, account)}, or mount it with mode 0440`,
   );
 }
 
 /** Requires a choice of `tls` where a secret would otherwise suggest that the network learns nothing. */
 function unnamedTlsProblem({ path, file, listen }: Exposure, start: ConfigurationStart): Problem | undefined {
-  if (file.secret === undefined || file.isFromEnvironment) return undefined;
+  if (file.secret === undefined) return undefined;
   const config = runningConfig(start);
   const reachable = reachableText(config, listen);
-  if (reachable === undefined || namesTls(file) || namesTls(config)) return undefined;
+  if (reachable === undefined || namesTls(file.content) || namesTls(config.content)) return undefined;
   const cause =
     `tls is not set, and ${reachable}: the network would see all values, and the secret of HTTP clients`;
-  return advised(cause, tlsAdvice(start, `under [settings] in ${path}`));
+  return advised(cause, tlsAdvice(start, path));
 }
 
 /**
  * Leads a running cluster to the value that it has. Any other value would take effect on this replica alone, and cut it
  * off from the others.
  */
-function tlsAdvice({ file, stored, edits = [] }: ConfigurationStart, where: string): string {
+function tlsAdvice({ file, stored, edits = [] }: ConfigurationStart, path: string): string {
+  const where = file.isFromEnvironment ? "in the environment" : `under [settings] in ${path}`;
+  const line = (mode: string): string => file.isFromEnvironment ? `QUARTET_TLS=${mode}` : `tls = "${mode}"`;
   if (isUnjoined(stored)) {
     const canUseTls = isGenerated(file.secret!) || file.tlsFiles !== undefined;
     const secret = canUseTls ? "" : ", with a secret from quartet client secret --first";
-    return `add tls = "required" ${where}${secret}; write "off" if the other replicas already run without TLS`;
+    return `add ${
+      line("required")
+    } ${where}${secret}; write "off" if the other replicas already run without TLS`;
   }
   const isDeleted = edits.some(({ path }) => path.join() === "settings,tls");
   if (isDeleted) {
-    return `put the deleted line back ${where}; quartet client setting shows the cluster's value`;
+    const deleted = file.isFromEnvironment ? "QUARTET_TLS" : "the deleted line";
+    return `put ${deleted} back ${where}; quartet client setting shows the cluster's value`;
   }
-  return `add tls = "off" ${where}, as the cluster has it; when all replicas have restarted with that line, turn ` +
+  return `add ${
+    line("off")
+  } ${where}, as the cluster has it; when all replicas have restarted with that line, turn ` +
     "TLS on with quartet client setting tls preferred (see quartet help security)";
-}
-
-function namesTls({ content }: ClusterConfig): boolean {
-  return Object.hasOwn(content.settings ?? {}, "tls");
 }

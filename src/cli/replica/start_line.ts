@@ -7,7 +7,8 @@ import { dirname, join, resolve } from "@std/path";
 import type { Consents } from "../../start/consent.ts";
 import { hasView, isSwitchedOn, VIEW_ENVIRONMENT } from "../../start/view_start.ts";
 import { type Arguments, UsageError } from "../text/arguments.ts";
-import { flagWords, secretWords, shellWord } from "../text/shell.ts";
+import { flagWords, secretWords } from "../text/shell.ts";
+import { shellWord } from "../../base/shell_word.ts";
 import type { Exposure } from "./exposure.ts";
 
 type Flags = Arguments["flags"];

@@ -1,5 +1,5 @@
 /** Advice on emptying a keyspace, and on patterns in prefixes. @module */
-import { shellWord } from "./shell.ts";
+import { shellWord } from "../../base/shell_word.ts";
 
 /**
  * Advice on how to delete all keys of a keyspace. Unlike `keyspace drop`, `delete --all` works for the default

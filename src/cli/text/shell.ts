@@ -1,13 +1,7 @@
-/** Quotes and builds the words of shell commands that are printed for the user to run. @module */
+/** Builds the words of shell commands that are printed for the user to run. @module */
 import { resolve } from "@std/path";
+import { shellWord } from "../../base/shell_word.ts";
 import type { Arguments } from "./arguments.ts";
-
-export function shellWord(word: string): string {
-  // On Windows, use double quotes and escape nothing: its shells take a backslash literally, and no Windows path
-  // contains a double quote.
-  if (Deno.build.os === "windows") return /[^\w.:\\/~+-]/.test(word) ? `"${word}"` : word;
-  return /^[\w./:@%+,=-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
-}
 
 /** Formats each flag in `names` that the user has given, with its value, such as `--config lab.toml`. */
 export function flagWords(flags: Arguments["flags"], names: readonly string[]): string[] {

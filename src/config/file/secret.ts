@@ -7,6 +7,7 @@ import { dirname, resolve } from "@std/path";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { fileTextProblem, parseTextInput } from "../../base/text_input.ts";
 import { type ClusterConfig, isLoopback, type Listen } from "../cluster.ts";
+import { modeAdvice } from "./mode_advice.ts";
 import { TOKEN_PREFIX } from "../../protocol/rights.ts";
 import { mayBeSecret, parseSecret, withoutQuotes } from "../../protocol/secret_text.ts";
 
@@ -19,12 +20,16 @@ export interface Secret {
 
 /**
  * Looks for the secret in the environment, then in the configuration that was read from `path`. Returns undefined
- * if no secret is set. If `name` is `old_secret`, looks for the secret that is being replaced instead.
+ * if no secret is set. If `name` is `old_secret`, looks for the secret that is being replaced instead. `account`
+ * is the user id of the replica that needs the secret, if a replica does.
  */
 export async function findSecret(
   config?: Pick<ClusterConfig, "secret" | "secretFile">,
   path = "",
-  name: "secret" | "old_secret" = "secret",
+  { name = "secret", account }: {
+    readonly name?: "secret" | "old_secret";
+    readonly account?: string | undefined;
+  } = {},
 ): Promise<Result<Secret | undefined, Problem>> {
   const valueName = `QUARTET_${name.toUpperCase()}`;
   const fileName = `${valueName}_FILE`;
@@ -36,11 +41,13 @@ export async function findSecret(
     return fail(advised(`both ${valueName} and ${fileName} are set`, "unset one of them"));
   }
   if (value.value !== undefined) return secretIn(value.value, valueName);
-  if (file.value !== undefined) return await readSecret(file.value, { by: fileName, given: file.value });
+  if (file.value !== undefined) {
+    return await readSecret(file.value, { by: fileName, given: file.value, account });
+  }
   if (config?.secret !== undefined) return ok({ value: config.secret, from: path });
   if (config?.secretFile === undefined) return ok(undefined);
   const given = config.secretFile;
-  return await readSecret(resolve(dirname(path), given), { by: `${path}: ${name}_file`, given });
+  return await readSecret(resolve(dirname(path), given), { by: `${path}: ${name}_file`, given, account });
 }
 
 /** Names the addresses of the cluster that other machines can reach; undefined if there are none. */
@@ -92,8 +99,9 @@ const WITH_FILE = {
 
 const WITHOUT_FILE: typeof WITH_FILE = {
   faults: "QUARTET_FAULTS is set",
-  faultsMend: "set QUARTET_SECRET on all members, or unset QUARTET_FAULTS",
-  mend: "set QUARTET_SECRET on all members, or QUARTET_INSECURE=1",
+  faultsMend: "set QUARTET_SECRET and QUARTET_TLS on all members, or unset QUARTET_FAULTS",
+  mend: "set QUARTET_SECRET from quartet client secret --first, and QUARTET_TLS=required, on all members, " +
+    "or QUARTET_INSECURE=1",
 };
 
 /**
@@ -141,7 +149,11 @@ function variable(name: string): Result<string | undefined, Problem> {
  */
 async function readSecret(
   path: string,
-  { by, given }: { readonly by: string; readonly given: string },
+  { by, given, account }: {
+    readonly by: string;
+    readonly given: string;
+    readonly account: string | undefined;
+  },
 ): Promise<Result<Secret, Problem>> {
   let bytes: Uint8Array;
   try {
@@ -153,7 +165,7 @@ async function readSecret(
       return fail(
         advised(
           `${by}: other users have access to ${path} (mode ${modeText(file)})`,
-          `run chmod 600 ${path}, or mount it with mode 0440`,
+          `${modeAdvice(path, file, account)}, or mount it with mode 0440`,
         ),
       );
     }

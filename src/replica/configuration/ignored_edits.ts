@@ -27,7 +27,7 @@ export class IgnoredEdits {
     const ignored = unmetEdits(withEdits(local, placingEdits(open)), this.#edits);
     this.#edits = unmetEdits(content, this.#edits).filter((edit) => !ignored.includes(edit));
     const [source, wayOut] = start.file.isFromEnvironment
-      ? ["change of VIEW or K", "use quartet client setting, or change the members over HTTP"]
+      ? ["change of the environment", "use quartet client setting, or change the members over HTTP"]
       : [
         "edit of the cluster file",
         "use quartet client setting, keyspace or member, or apply for the whole file",

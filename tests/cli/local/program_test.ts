@@ -4,7 +4,7 @@ import { dirname, join } from "@std/path";
 import { delimiter } from "node:path";
 import { ROOT } from "../../../scripts/repository.ts";
 import { programOf } from "../../../src/cli/local/program.ts";
-import { shellWord } from "../../../src/cli/text/shell.ts";
+import { shellWord } from "../../../src/base/shell_word.ts";
 import { WHY_NO_LINKS } from "../../harness/abilities.ts";
 import { LocalCluster } from "../../harness/processes.ts";
 

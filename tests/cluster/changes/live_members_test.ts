@@ -125,11 +125,12 @@ Deno.test("Only an empty server can be added, and errors name the reason", async
   };
   const conflict = `${second} holds data or has other members; start it with an empty directory`;
   assertEquals(await add(`http://${second}`), [409, conflict]);
-  const none = "127.0.0.1:1 does not answer like a server that was started with PORT or VIEW";
+  const none =
+    "127.0.0.1:1 does not answer like a server that was started with PORT or VIEW, and the same secret and QUARTET_TLS";
   assertEquals(await add("http://127.0.0.1:1"), [503, none]);
   // Without a zone, no system connects to this address.
   assertEquals(await add("http://[fe80::1]/latest"), [503, "[fe80::1]:80 is a link-local address"]);
-  for (const wrong of [7, "", "127.0.0.1:1", "https://127.0.0.1:1"]) assertEquals((await add(wrong))[0], 400);
+  for (const wrong of [7, "", "127.0.0.1:1", "ftp://127.0.0.1:1"]) assertEquals((await add(wrong))[0], 400);
   assertEquals(await add(`http://${first}`), [200, `${idOfAddress(first)} is a member now`]);
   const missing = await change(first, "remove", second);
   assertEquals([missing.status, missing.json.result], [404, "error"]);

@@ -118,7 +118,7 @@ clusterTest(
     await cluster.start("r1");
     assertMatch(
       await cluster.log("r1"),
-      /warn other users have access to the data directory; run chmod 700 on it data=\S+ mode=0750\n/,
+      /warn other users have access to the data directory; run chmod 700 \S+ data=\S+ mode=0750\n/,
     );
   },
 );

@@ -127,7 +127,7 @@ Deno.test("An error in the environment ends with 64 and one sentence, and --conf
     [
       { IPPORT: own, QUARTET_FAULTS: "true" },
       ["--insecure", "--listen", "0.0.0.0"],
-      /^error: QUARTET_FAULTS is set, but no secret is set, .*; set QUARTET_SECRET on all members/,
+      /^error: QUARTET_FAULTS is set, but no secret is set, .*; set QUARTET_SECRET and QUARTET_TLS on all/,
     ],
     [
       { IPPORT: own },
@@ -135,6 +135,12 @@ Deno.test("An error in the environment ends with 64 and one sentence, and --conf
       /^error: no secret is set, .*, or QUARTET_INSECURE=1 if you trust/,
     ],
     [{ PORT: "7777", QUARTET_HOST: "0.0.0.0" }, [], /^error: no secret is set, and other machines can reach/],
+    [
+      { IPPORT: own, QUARTET_SECRET: "at least sixteen characters" },
+      ["--listen", "0.0.0.0"],
+      /^error: tls is not set, .*; add QUARTET_TLS=required in the environment, with a secret from /,
+    ],
+    [{ IPPORT: own, QUARTET_TLS: "on" }, [], /^error: QUARTET_TLS=on is invalid; allowed: off, /],
     [{ PORT: "7777" }, ["--check"], /^error: --check needs a cluster file/],
     [{ PORT: "7777" }, ["--id", "r1"], /^error: cluster\.toml: no such file/],
     [{ PORT: "7777" }, ["--config", "none.toml"], /^error: none\.toml: no such file/],

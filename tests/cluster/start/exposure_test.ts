@@ -1,11 +1,12 @@
 /** Tests that a replica refuses a start that would let others in, or show them its secret. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { dirname, join } from "@std/path";
 import { writeClusterToml } from "../../../src/testing/cluster_toml.ts";
 import { quartetCommand } from "../../../src/testing/quartet_command.ts";
 import { generateSecret } from "../../../src/transport/secret_proof.ts";
 import { unless, WHY_NOT_LINUX } from "../../harness/abilities.ts";
 import { pickPort } from "../../harness/ports.ts";
-import { binaryUnderTest, runQuartetProcess } from "../../harness/processes.ts";
+import { binaryUnderTest, runCommand, runQuartetProcess } from "../../harness/processes.ts";
 
 const SECRET = `secret = "${generateSecret()}"`;
 const OLD_SECRET = `old_secret = "${generateSecret()}"`;
@@ -131,5 +132,30 @@ siteTest(
     site.write({ top: SECRET, setting: 'tls = "off"' });
     assertEquals(await site.check(REACHABLE), []);
     assertEquals(await site.start(REACHABLE), "ready");
+  },
+);
+
+Deno.test(
+  unless(
+    WHY_NOT_LINUX ?? (Deno.uid() === 0 ? undefined : "it needs root"),
+    "The advice for a file of root that others can read leaves it to the account of the service",
+  ),
+  async () => {
+    const service = 7411;
+    using site = new Site();
+    const secretFile = join(dirname(site.path), "the secret");
+    Deno.writeTextFileSync(secretFile, generateSecret());
+    const parent = join(dirname(site.path), "service");
+    Deno.mkdirSync(parent);
+    Deno.chownSync(parent, service, service);
+    const flags = ["--data", join(parent, "r1")];
+    for (const [top, path] of [[SECRET, site.path], ['secret_file = "the secret"', secretFile]] as const) {
+      site.write({ top });
+      Deno.chmodSync(path, 0o644);
+      const [, advice = ""] = /; run ([^,]*)/.exec((await site.check(flags)).join()) ?? [];
+      assertEquals((await runCommand("sh", ["-c", advice])).code, 0);
+      const { uid, mode } = Deno.statSync(path);
+      assertEquals([uid, mode! & 0o777], [service, 0o600], advice);
+    }
   },
 );

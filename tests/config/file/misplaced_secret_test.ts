@@ -17,7 +17,7 @@ function assertHidden(refusal: unknown): void {
 Deno.test("A secret that is given as the path of its file is not printed", async () => {
   for (const secretFile of [...GENERATED, "chosen 5e5e secret", `/5e5e/${DIGITS}`, DIGITS.repeat(8)]) {
     assertHidden(await findSecret({ secretFile }, "cluster.toml"));
-    assertHidden(await findSecret({ secretFile }, "cluster.toml", "old_secret"));
+    assertHidden(await findSecret({ secretFile }, "cluster.toml", { name: "old_secret" }));
   }
 });
 

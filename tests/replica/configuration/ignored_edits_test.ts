@@ -98,7 +98,7 @@ Deno.test("A new directory logs the settings in which its file differs from the 
 Deno.test("A member without a cluster file is not told about one when its environment changes", () => {
   const stage = ReplicaStage.whole({ file: table(), isFromEnvironment: true });
   agree(stage, rate(7), rate(9));
-  assertOnce(restartWith(stage, rate(7)), /change of VIEW or K .* over HTTP$/);
+  assertOnce(restartWith(stage, rate(7)), /change of the environment .* over HTTP$/);
   restartWith(stage, table({ memberCount: 4 }));
   const { text } = stage.status().warnings!.find(({ name }) => name === "edit")!;
   assert(text.includes("earlier VIEW and K") && !text.includes("file"), text);

@@ -56,6 +56,19 @@ Deno.test("An edited setting takes effect at the start, and undoes no agreed cha
   assertEquals(shown(start(after(FIRST, table(4)), table(3, SEVEN))), [4, 7, "settings.hints_per_second"]);
 });
 
+Deno.test("A file that writes the default of tls out does not undo a command that has turned TLS on", () => {
+  const withTls = (value: string): ClusterTable =>
+    withEdits(table(3), [{ path: ["settings", "tls"], value }]);
+  for (const mode of ["preferred", "required"]) {
+    const edited = start(after(FIRST, withTls(mode)), withTls("off"));
+    assertEquals(runningConfig(edited).settings.tls, mode);
+    assertEquals(openEdits(edited), [], "the replica does not propose it either");
+  }
+  const begun = start(undefined, withTls("preferred"));
+  const changed = start(after(begun, withTls("preferred")), withTls("off"));
+  assertEquals(runningConfig(changed).settings.tls, "off", "a changed line is an edit");
+});
+
 Deno.test("An edit of the members is pending until it is agreed or reverted", () => {
   for (const stored of [FIRST.stored, after(FIRST, table(3))]) {
     const edited = start(stored, table(4));
