@@ -4,7 +4,15 @@
  * file code for Node.
  * @module
  */
-import { mkdirSync, mkdtempSync, readFileSync, realpathSync, statSync, writeFileSync } from "node:fs";
+import {
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { readFile, rm, stat } from "node:fs/promises";
 import { type AddressInfo, connect as dial, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
@@ -172,6 +180,7 @@ const onNode = {
   },
   readTextFileSync: (path: string): string => readFileSync(path, "utf8"),
   realPathSync: realpathSync.native,
+  lstatSync,
   statSync,
   uid: (): number | null => process.getuid?.() ?? null,
   permissions: { querySync: (): { state: string } => ({ state: "granted" }) },

@@ -4,6 +4,7 @@
  * @module
  */
 import { userInfo } from "node:os";
+import { assert } from "../base/assert.ts";
 import { attempt } from "../base/attempt.ts";
 import { printable } from "../base/printable.ts";
 import { advised } from "../base/problem.ts";
@@ -26,20 +27,17 @@ const NO_OWNER: Failure = {
   ),
 };
 
-/** Who may use a replica without a secret. */
-export interface AdmissionNote {
-  /** `warn` if other accounts are admitted although nobody has asked for that. */
-  readonly level: "info" | "warn";
-  readonly text: string;
-}
-
 type Setup = Pick<ClusterConfig, "cluster" | "secret" | "local">;
 
-/** Says who may use a replica, for its start and for `--check`. Returns undefined if the replica has a secret. */
+/**
+ * Says who may use a replica, for its start and for `--check`. Returns undefined if the replica has a secret.
+ *
+ * Requires: as for `Admission`.
+ */
 export function admissionNote(
   config: Setup,
   { isInsecure }: { readonly isInsecure: boolean },
-): AdmissionNote | undefined {
+): string | undefined {
   using admission = new Admission(config, { isInsecure, log: { write: () => {} } });
   return admission.note;
 }
@@ -47,7 +45,7 @@ export function admissionNote(
 /** Checks the connections of one process. It outlasts restarts within the process, which cannot change the secret. */
 export class Admission implements Disposable {
   /** Undefined if the replica has a secret. */
-  readonly note: AdmissionNote | undefined;
+  readonly note: string | undefined;
   /** Undefined if every connection is admitted. */
   readonly #owners: SocketOwners | undefined;
   readonly #ownUid: number | null = null;
@@ -55,32 +53,25 @@ export class Admission implements Disposable {
   readonly #warnings: WarningLog;
   readonly #notices: WarningLog;
 
+  /** Requires: the replica has a secret or `--insecure`, or the system tells accounts apart. */
   constructor(config: Setup, { isInsecure, log }: { readonly isInsecure: boolean; readonly log: Log }) {
     const nowMs = (): number => performance.now();
     this.#warnings = new WarningLog(log, nowMs);
     this.#notices = new WarningLog({ write: (_, text, fields) => log.write("info", text, fields) }, nowMs);
     if (config.secret !== undefined) return;
     if (isInsecure) {
-      this.note = {
-        level: "info",
-        text: "no secret is set, and --insecure admits everybody who can connect",
-      };
+      this.note = "no secret is set, and --insecure admits everybody who can connect";
       return;
     }
     this.#owners = SocketOwners.open();
-    if (this.#owners === undefined) {
-      const text =
-        "no secret is set, and this system cannot tell accounts apart, so all of them are admitted; " +
-        "to keep others out, set a secret, or start a local cluster with --private";
-      this.note = { level: "warn", text };
-      return;
-    }
+    assert(this.#owners !== undefined, "the start has checked that the system tells accounts apart");
     this.#ownUid = Deno.uid();
     const user = printable(attempt(() => userInfo().username) ?? `user ${this.#ownUid}`);
     const admitted = this.#ownUid === ROOT_UID ? "root" : `${user} and root`;
-    const text = `no secret is set, so only programs that run as ${admitted} on this machine are admitted; ` +
+    const ofWindows = this.#owners.seesWindows ? ", and those of Windows" : "";
+    this.note =
+      `no secret is set, so only programs that run as ${admitted} on this machine are admitted${ofWindows}; ` +
       "--insecure admits other accounts too";
-    this.note = { level: "info", text };
     const mark = config.local?.mark;
     const cluster = mark === undefined ? `the cluster "${config.cluster}" of ${user}` : markText(mark);
     this.#otherAccount = {
@@ -98,6 +89,7 @@ export class Admission implements Disposable {
     const uid = this.#owners.ownerOf(ends);
     if (uid === this.#ownUid || uid === ROOT_UID) return undefined;
     if (uid === undefined) {
+      if (this.#owners.isFromWindows(ends)) return undefined;
       // Do not warn, because a check of the port, or a dial that has timed out, ends like this too.
       this.#notices.warn("connection refused", {
         reason: "its sender has closed it, or is on another machine",

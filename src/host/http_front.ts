@@ -88,6 +88,11 @@ export class HttpFront {
     return this.#server?.port;
   }
 
+  /** The IP address and the port of the server; undefined if HTTP is off. */
+  get place(): HostAndPort | undefined {
+    return this.#server && { host: this.#server.host, port: this.#server.port };
+  }
+
   /** The number of connections that do not use TLS. */
   get plainCount(): number {
     return this.#server?.plain.length ?? 0;

@@ -13,7 +13,7 @@ import type { HttpFront } from "./http_front.ts";
 
 type RefusingOptions = Pick<
   TransportOptions,
-  "config" | "selfId" | "epoch" | "log" | "place" | "certificates" | "halt" | "checkConnection"
+  "config" | "selfId" | "epoch" | "log" | "place" | "certificates" | "halt" | "checkConnection" | "portSecret"
 >;
 
 /** The failure with which a replica refuses requests after it has lost its directory. */

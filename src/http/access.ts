@@ -21,8 +21,8 @@ import {
 /** The HTTP access checks of one replica. */
 export class Access {
   readonly #backend: Backend;
-  /** The hashes of the secret and of the old secret, for those that are set. */
-  readonly #secretHashes: readonly Uint8Array[];
+  /** The hashes of the secret, the old secret and the port secret; undefined for those that are not set. */
+  readonly #secretHashes: readonly (Uint8Array | undefined)[];
   /** Host names allowed besides loopback and wildcard addresses; undefined if any name is allowed. */
   readonly #hosts: ReadonlySet<string> | undefined;
 
@@ -30,8 +30,8 @@ export class Access {
   constructor(backend: Backend, place: HostAndPort) {
     const { config: { secret, oldSecret, members }, selfId } = backend;
     this.#backend = backend;
-    this.#secretHashes = [secret, oldSecret].flatMap((each) =>
-      each === undefined ? [] : [hashOf(encodeText(each))]
+    this.#secretHashes = [secret, oldSecret, backend.portSecret].map((each) =>
+      each === undefined ? undefined : hashOf(encodeText(each))
     );
     const { http = place, httpHosts: named = [] } = members.find(({ id }) => id === selfId) ?? {};
     this.#hosts = isLoopback(place.host) ? new Set([http.host.toLowerCase(), ...named]) : undefined;
@@ -96,7 +96,7 @@ export class Access {
    * secret, or needs none. If `isOpen` is true, the request needs no secret, but must not have a body.
    */
   identify({ headers, from }: HttpHead, isOpen: boolean): Result<Bearer | undefined, HttpResponse> {
-    const [secretHash, oldHash] = this.#secretHashes;
+    const [secretHash, oldHash, portHash] = this.#secretHashes;
     if (secretHash === undefined) return ok(undefined);
     if (isOpen) {
       // Refuse a body, so that an unauthenticated client cannot exhaust the replica's memory.
@@ -106,6 +106,7 @@ export class Access {
     }
     const [, text] = /^Bearer +(.+)$/i.exec(headers.get("authorization") ?? "") as ByteString[] | null ?? [];
     if (text !== undefined && isSecret(text, secretHash)) return ok(undefined);
+    if (text !== undefined && portHash !== undefined && isSecret(text, portHash)) return ok(undefined);
     if (text !== undefined && oldHash !== undefined && isSecret(text, oldHash)) {
       this.#backend.onOldSecret?.(from?.host ?? "");
       return ok(undefined);

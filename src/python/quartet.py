@@ -702,8 +702,12 @@ class Client:
                 host, is_tls = parts.netloc, parts.scheme == "https"
                 connection = HTTPSConnection(host, context=self._tls) if is_tls else HTTPConnection(host)
                 connection.timeout = min(limit, max(self.timeout / 4, 1))
+                # Read the secrets first. Otherwise a restarted replica's secret could go to whoever had its port.
+                secrets = {} if "Authorization" in self._headers else _port_secrets(url)
                 with _network(url, definite=True):
                     connection.connect()
+                    connection.peer = connection.sock.getpeername()[0]
+                connection.secret = secrets.get(connection.peer, {})
             sock = connection.sock
             self._busy[sock] = os.getpid()
             # Check for a `close` now, because one that came before the line above has not shut this socket down.
@@ -711,10 +715,13 @@ class Client:
                 raise QuartetError(_failure("connection_lost", f"{url}: the client is closed"))
             with _network(url, definite=True):
                 sock.settimeout(limit)
-                connection.request(method, parts.path.rstrip("/") + path, data, self._headers)
+                connection.request(method, parts.path.rstrip("/") + path, data, {**self._headers, **connection.secret})
             with _network(url):
                 response = connection.getresponse()
             with response:
+                lacks_secret = response.status == 401 and "Authorization" not in self._headers
+                if lacks_secret and _port_secrets(url).get(connection.peer, {}) != connection.secret:
+                    raise QuartetError(_failure("connection_lost", f"{url}: the replica is starting or stopping"))
                 yield response
                 # Reuse a connection only after its whole answer. Otherwise the next call could get this one's.
                 is_reusable = response.isclosed() and not response.will_close and not self._closed
@@ -1001,6 +1008,28 @@ def _is_from_signal_handler(error: BaseException) -> bool:
         if frame.f_code in handlers or any(value is caller for value in values):
             return True
     return False
+
+
+def _port_secrets(url: str) -> dict[str, dict[str, bytes]]:
+    """The header that this account's private local replica at a URL accepts until it stops, by IP address."""
+    parts, get = urlsplit(url), os.environ.get
+    name = parts.hostname or ""
+    if not re.fullmatch(r"localhost|::1|127(\.\d+){3}", name):
+        return {}
+    usual = get("LOCALAPPDATA", "") if os.name == "nt" else os.path.expanduser("~/.local/state")
+    roots = [os.path.join(base, "quartet") for base in (get("XDG_STATE_HOME", ""), usual) if os.path.isabs(base)][:1]
+    uid = getattr(os, "getuid", lambda: "own")()
+    temporary = os.path.join(get("TMPDIR") or get("TEMP") or get("TMP") or "/tmp", f"quartet-state-{uid}")
+    with suppress(OSError):
+        found = os.lstat(temporary)
+        if os.name == "nt" or (found.st_uid == uid and found.st_mode & 0o077 == 0):
+            roots.append(temporary)
+    secrets: dict[str, dict[str, bytes]] = {}
+    for host, root in itertools.product(("127.0.0.1", "::1") if name == "localhost" else (name,), roots):
+        path = os.path.join(root, "ports", f"{host.replace(':', '_')}-{parts.port}")
+        with suppress(OSError), open(path, "rb") as file:
+            secrets.setdefault(host, {"Authorization": file.read().partition(b": ")[2].strip()})
+    return secrets
 
 
 def _take_open(idle: list[HTTPConnection]) -> HTTPConnection | None:

@@ -1,7 +1,7 @@
 /**
  * Keeps a replica of a private local cluster from serving without its secret.
  *
- * The secret file is loaded only if the cluster's record (`local.json`) in the same directory can be read. A client
+ * The secret file is loaded only if the cluster's record (`local.json`) can be read. A client
  * that misses the secret is merely refused. A replica that misses it would let everybody in, and so must not start.
  * @module
  */
@@ -10,13 +10,13 @@ import { advised, ProblemError } from "../base/problem.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import {
   findRecord,
-  ifReadable,
   isOnLoopback,
   ownAccount,
   RECORD_FILE,
   recordDirectories,
-  SECRET_FILE,
+  secretFileIn,
 } from "../config/file/local_record.ts";
+import { ifReadable } from "../config/file/state_directory.ts";
 import { isDenied, isMissing } from "../host/disk_error.ts";
 import { UnreadableError } from "../host/unreadable.ts";
 
@@ -51,7 +51,7 @@ function problemIn(
   directory: string,
   { isUsed, mayFail }: { readonly isUsed: boolean; readonly mayFail: boolean },
 ): ProblemError | undefined {
-  const secret = join(directory, SECRET_FILE);
+  const secret = secretFileIn(directory);
   const record = join(directory, RECORD_FILE);
   try {
     const { uid } = Deno.statSync(secret);

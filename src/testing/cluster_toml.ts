@@ -1,6 +1,7 @@
 /** Writes the `cluster.toml` of a test cluster, and picks addresses for its replicas. @module */
 import { randomBytes } from "node:crypto";
-import { join } from "@std/path";
+import { dirname, join } from "@std/path";
+import { ownAccount, RECORD_FILE, recordDirectories, SECRET_FILE } from "../config/file/local_record.ts";
 
 type Fields = Readonly<Record<string, string | number | boolean>>;
 
@@ -63,6 +64,15 @@ export function writeClusterToml(
   // Keep the file private, because a replica refuses a secret that other users can read.
   Deno.writeTextFileSync(configFile, text, { mode: 0o600 });
   return { configFile, places };
+}
+
+/** Gives a cluster the record and the secret of `--private`, so that the test's clients find their way in by the port. */
+export function makePrivate(configFile: string): void {
+  const { beside } = recordDirectories(configFile);
+  const record = { user: "a test", account: ownAccount() ?? "", data: join(dirname(configFile), "data") };
+  Deno.mkdirSync(beside, { recursive: true });
+  Deno.writeTextFileSync(join(beside, SECRET_FILE), randomBytes(24).toString("hex"), { mode: 0o600 });
+  Deno.writeTextFileSync(join(beside, RECORD_FILE), JSON.stringify(record));
 }
 
 /**

@@ -24,6 +24,7 @@ import { KeyHolders } from "../cli/view/holders.ts";
 import { snapshotOf } from "../cli/workload/ends.ts";
 import type { ClusterConfig, Member } from "../config/cluster.ts";
 import { collectsTombstones, type KeyspaceConfig } from "../config/keyspace.ts";
+import { hasSocketTable } from "../host/socket_table.ts";
 import { FAULT_MS_MAX } from "../protocol/limits.ts";
 import type { Status } from "../protocol/status.ts";
 import type { FaultRequest, WireKey } from "../protocol/request.ts";
@@ -37,7 +38,7 @@ import {
   UNTIL_FIELDS,
 } from "../sim/scenario/given_options.ts";
 import { type AskOptions, type EndedRequest, succeeded } from "../sim/sim_cluster.ts";
-import type { ClusterOptions } from "./cluster_toml.ts";
+import { type ClusterOptions, makePrivate } from "./cluster_toml.ts";
 import { eventually } from "./eventually.ts";
 import { LazyCaller } from "./lazy_caller.ts";
 import { planFault, type RealFault } from "./real_fault.ts";
@@ -100,6 +101,8 @@ export class RealCluster implements AsyncDisposable {
     });
     const { keyspace: keyspaces = { main: {} }, ...others } = options;
     const processes = new ReplicaSet({ ...others, keyspaces, top: { faults: true }, http: true });
+    // Ask only for the table, because Node cannot try netlink. A secret that is not needed does no harm.
+    if (!hasSocketTable()) makePrivate(processes.config);
     const config = await readConfigFile(processes.config);
     if (!config.ok) {
       await processes[Symbol.asyncDispose]();

@@ -220,6 +220,11 @@ export class TcpTransport {
     return this.#listener.addr.port;
   }
 
+  /** The IP address on which the transport listens. */
+  get host(): string {
+    return this.#listener.addr.hostname;
+  }
+
   /**
    * Resolves when each link has dialled once, successfully or not. Never resolves if a peer has rejected this
    * replica by then.

@@ -39,6 +39,8 @@ export interface TransportOptions {
   readonly peerRefusal?: Failure;
   /** By default every connection is admitted. */
   readonly checkConnection?: ConnectionCheck | undefined;
+  /** A further secret that clients may prove; see `config/file/port_secret.ts`. */
+  readonly portSecret?: string | undefined;
   /** Injected faults, if the configuration allows them. Requires: `onFaults` is called after each change. */
   readonly faults?: LineFaults;
   /** The scheduler that decides which client's request starts next. By default the transport creates one. */

@@ -1,8 +1,10 @@
 /** `cluster/start/accounts_test.ts` tries other accounts, which takes root. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { attempt } from "../../src/base/attempt.ts";
-import { Admission, admissionNote } from "../../src/host/admission.ts";
+import { Admission } from "../../src/host/admission.ts";
+import { SocketDiag } from "../../src/host/socket_diag.ts";
 import { SocketOwners } from "../../src/host/socket_owners.ts";
+import { hasSocketTable } from "../../src/host/socket_table.ts";
 import type { ConnectionEnds } from "../../src/transport/transport_options.ts";
 import { unless } from "../harness/abilities.ts";
 import { imitate } from "../harness/imitated_system.ts";
@@ -16,6 +18,11 @@ const WHY_NO_IPV6 = attempt(() => Deno.listen({ hostname: "::1", port: 0 }).clos
 function whyNoOwners(): string | undefined {
   using owners = SocketOwners.open();
   return owners === undefined ? "this system cannot tell accounts apart" : undefined;
+}
+
+function whyNoNetlink(): string | undefined {
+  using diag = WHY_NOT === undefined ? SocketDiag.open() : undefined;
+  return diag === undefined ? "it needs netlink" : undefined;
 }
 
 /** A connection of this process to itself, with its ends as the listener sees them. */
@@ -47,6 +54,11 @@ for (const [listenHost, dialHost] of ROUTES) {
     using owners = SocketOwners.open()!;
     using connection = await connect(listenHost, dialHost);
     assertEquals(owners.ownerOf(connection.ends), Deno.uid());
+    using _sandbox = imitate("linux", { dlopen: undefined });
+    using byTable = SocketOwners.open();
+    if (hasSocketTable()) assertEquals(byTable?.ownerOf(connection.ends), Deno.uid(), "without netlink");
+    connection.client.close();
+    assertEquals(byTable?.ownerOf(connection.ends), undefined, "closed");
   });
 }
 
@@ -84,16 +96,29 @@ Deno.test("With a secret or --insecure, no connection is checked", async () => {
   assertEquals(withSecret.refusalOf(connection.ends), undefined);
   assertEquals(withSecret.note, undefined);
   assertEquals(insecure.refusalOf(connection.ends), undefined);
-  assertMatch(insecure.note!.text, /--insecure admits everybody/);
+  assertMatch(insecure.note!, /--insecure admits everybody/);
 });
 
-Deno.test("A system that cannot tell accounts apart admits all, warns, and names --private", async () => {
-  using connection = await connect();
-  connection.client.close();
-  using _system = imitate("darwin");
-  using admission = new Admission(OPEN, { isInsecure: false, log: { write: () => {} } });
-  assertEquals(admission.refusalOf(connection.ends), undefined);
-  const note = admissionNote(OPEN, { isInsecure: false });
-  assert(note?.level === "warn");
-  assertMatch(note.text, /cannot tell accounts apart.*--private/);
-});
+Deno.test(
+  unless(whyNoNetlink(), "Under WSL, an open connection without a socket in Linux is admitted"),
+  () => {
+    const ends = {
+      remote: { hostname: "127.0.0.1", port: 0xc000 },
+      local: { hostname: "127.0.0.1", port: 0x20db },
+    };
+    const ours = "0: 0100007F:20DB 0100007F:C000 01 0:0 0:0 0 1000 0 5\n";
+    const theirs = "1: 0100007F:C000 0100007F:20DB 01 0:0 0:0 0 61001 0 6\n";
+    const isAdmitted = (device: string, table: string, given = ends): boolean => {
+      const files: Record<string, string> = { "/proc/net/dev": `${device}: 0`, "/proc/net/tcp": table };
+      using _system = imitate("linux", { readTextFileSync: (path: string) => files[path] });
+      using admission = new Admission(OPEN, { isInsecure: false, log: { write: () => {} } });
+      return admission.refusalOf(given) === undefined;
+    };
+    assert(isAdmitted("loopback0", ours));
+    assert(!isAdmitted("lo", ours), "no WSL");
+    assert(!isAdmitted("loopback0", ours + theirs), "another account of Linux");
+    assert(!isAdmitted("loopback0", ""), "a connection that was reset");
+    const fromNetwork = { ...ends, remote: { hostname: "10.0.0.1", port: 0xc000 } };
+    assert(!isAdmitted("loopback0", ours.replace("0100007F:C000", "0100000A:C000"), fromNetwork));
+  },
+);

@@ -4,7 +4,7 @@
  * @module
  */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { dirname, join } from "@std/path";
+import { join } from "@std/path";
 import { cpSync } from "node:fs";
 import { connect } from "../../src/client/library/exports.ts";
 import { manualPage } from "../../src/manual/manual.ts";
@@ -226,16 +226,6 @@ it("a session lives on when it is touched, unless it was destroyed", async () =>
 });
 `;
 
-/** Prints the status with which the development server answers each path. Vite comes with vitest. */
-const VITE = `
-import { createServer } from "vite";
-const vite = await createServer({ logLevel: "silent", server: { host: "127.0.0.1", watch: null }, optimizeDeps: { noDiscovery: true } });
-await vite.listen();
-const status = async (path) => (await fetch(vite.resolvedUrls.local[0] + path)).status;
-console.log(...await Promise.all(process.argv.slice(1).map(status)));
-await vite.close();
-`;
-
 /** `folder` has the package as its only dependency. */
 export async function useInApplication(t: Deno.TestContext, folder: string): Promise<void> {
   const save = (name: string, text: string): void => Deno.writeTextFileSync(join(folder, name), text);
@@ -279,19 +269,6 @@ export async function useInApplication(t: Deno.TestContext, folder: string): Pro
       () => stopUnderLoad(folder, cluster, signal),
     );
   }
-  await t.step(
-    "with the manual's setting, Vite serves neither a cluster's secret nor what it denies by default",
-    async () => {
-      save("vite.config.mjs", /^\/\/ vite\.config\.mjs[^]*?(?=^```$)/m.exec(manualPage("frameworks")!)![0]);
-      const paths = ["package.json", "quartet-local/.quartet/cluster.toml/secret", ".env", "tls.pem"];
-      Deno.mkdirSync(join(folder, dirname(paths[1]!)), { recursive: true });
-      for (const path of paths.slice(1)) save(path, "secret");
-      assertEquals(
-        await run(folder, "node", "--input-type=module", "--eval", VITE, ...paths),
-        "200 403 403 403\n",
-      );
-    },
-  );
 }
 
 function startService(folder: string, cluster: RealCluster): { url: string; process: Deno.ChildProcess } {

@@ -36,7 +36,7 @@ class Clone implements AsyncDisposable {
   constructor(env: Record<string, string>) {
     const [a, b] = crypto.getRandomValues(new Uint8Array(2));
     this.#host = `127.${1 + a! % 254}.${b}.1`;
-    this.#env = { ...env, HOME: join(this.#parent, "home") };
+    this.#env = { ...env, HOME: join(this.#parent, "home"), TMPDIR: join(this.#parent, "tmp") };
   }
 
   static async make(): Promise<Clone> {
@@ -68,7 +68,8 @@ class Clone implements AsyncDisposable {
     }
     const config = join(this.#directory, "cluster.toml");
     await Deno.writeTextFile(config, (await Deno.readTextFile(config)).replaceAll("127.0.0.1", this.#host));
-    await Deno.mkdir(join(this.#parent, "home"));
+    // Keep the clone outside its temporary directory. Otherwise its cluster would count as a test's.
+    for (const name of ["home", "tmp"]) await Deno.mkdir(join(this.#parent, name));
   }
 
   page(path: string): Promise<string> {

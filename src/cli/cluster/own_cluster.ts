@@ -14,6 +14,7 @@ import { readConfigFile } from "../../config/file/config_file.ts";
 import { findRecord, ownAccount, realFile, RECORD_FILE } from "../../config/file/local_record.ts";
 import { LOCK_FILE } from "../../storage/identity.ts";
 import { clusterFilePath, findCluster, SUPERVISOR_LOCK } from "../local/data_directory.ts";
+import { dataFolderOf, dataOf, lastFolderOf } from "../local/data_pointer.ts";
 import { isOwnAndNear, openPaths } from "../local/open_files.ts";
 import { isListingCostly, listProcesses } from "../local/os_process.ts";
 import { placesOf } from "../local/ports.ts";
@@ -122,7 +123,7 @@ export function startDirectoryOf(file: string): string {
 /** The flags that select a cluster from any directory. */
 export function flagsOf({ file, data }: OwnPaths): string {
   const config = `--config ${typedPath(file)}`;
-  return data === join(dirname(file), "data") ? config : `${config} --data ${typedPath(data)}`;
+  return data === attempt(() => dataOf(dataFolderOf(file))) ? config : `${config} --data ${typedPath(data)}`;
 }
 
 /**
@@ -162,11 +163,11 @@ function runningFiles(dataDirectories: readonly string[]): RunningFile[] {
 
 /** The file of the local cluster that this account runs in a data directory; undefined if it runs none there. */
 function runningFile(dataDirectory: string): RunningFile | undefined {
-  const data = Deno.realPathSync(dataDirectory);
+  const data = Deno.realPathSync(dataOf(dataDirectory));
   if (isForeign(data) || isForeign(clusterFilePath(data))) return undefined;
   // Fall back to the `cluster.toml` beside the data directory, because replicas that were started by hand after a
   // stop have no `cluster.json` that names their cluster file.
-  const configFile = join(dirname(data), DEFAULT_FILE);
+  const configFile = join(dirname(lastFolderOf(data) ?? data), DEFAULT_FILE);
   const { file, supervisor, replicas } = findCluster(data, { configFile });
   if (![supervisor, ...replicas].some((each) => each !== undefined && isOwnAndNear(each.pid))) {
     return undefined;

@@ -11,7 +11,6 @@ import { type HostAndPort, placeText } from "../../config/cluster.ts";
 import { parseConfigFile, readConfigFile } from "../../config/file/config_file.ts";
 import { findRecord, isOnLoopback, ownAccount, realFile } from "../../config/file/local_record.ts";
 import { openAddressProblem } from "../../config/file/secret.ts";
-import { retryIfBusySync } from "../../host/busy_file.ts";
 import { reasonOf } from "../../host/disk_error.ts";
 import { replicasOfFile } from "./by_hand.ts";
 import {
@@ -23,12 +22,16 @@ import {
   isInUse,
   isNewCluster,
   leftoverText,
+  removeSupervisorState,
   replicaDirectories,
   startsInsecure,
   SUPERVISOR_LOCK,
 } from "./data_directory.ts";
+import { dataOf, movedData } from "./data_pointer.ts";
+import { makePointer, moveReplicas } from "./move_data.ts";
 import { newestStored } from "./newest_stored.ts";
-import { ignoreMissing, isListingCostly } from "./os_process.ts";
+import { isListingCostly } from "./os_process.ts";
+import { ownPortsProblem } from "./other_cluster.ts";
 import { whyTaken } from "./port_owner.ts";
 import { placesOf, type Reservation, reservePorts } from "./ports.ts";
 import { shortPath, typedPath } from "./program.ts";
@@ -37,7 +40,7 @@ import { roomProblem } from "./room.ts";
 
 /** A cluster that has passed the checks. Its data directory stays locked, and its ports reserved, until `release`. */
 export interface Claim {
-  /** The setup, with the ports and the secret that this start has chosen. */
+  /** The setup, with the data directory, the ports and the secret that this start has chosen. */
   readonly setup: ClusterSetup;
   /**
    * The addresses in the cluster file, if the cluster has moved to other ports because some were taken; else
@@ -46,6 +49,8 @@ export interface Claim {
   readonly left: readonly HostAndPort[];
   /** The replicas that are still in the cluster file, although a command has removed them from the cluster. */
   readonly removed: readonly string[];
+  /** Why the data could not leave the project; undefined if it has, or was not meant to. */
+  readonly whyInProject: string | undefined;
   release(): Promise<void>;
 }
 
@@ -53,8 +58,9 @@ export interface Claim {
  * Locks the data directory, reserves the ports, and checks that the cluster can start. If it cannot, throws an
  * error that says why. The process must then exit, because only that releases the lock and the ports.
  */
-export async function claim(given: ClusterSetup, report: (line: string) => void): Promise<Claim> {
-  const lock = await claimDirectory(given, report);
+export async function claim(asked: ClusterSetup, report: (line: string) => void): Promise<Claim> {
+  const { lock, dataDirectory, whyInProject } = await claimData(asked, report);
+  const given = { ...asked, dataDirectory };
   refuse(openProblem(given));
   if (isNewCluster(given)) refuse(roomProblem(given));
   const ports = isOnLoopback(given.config) ? await claimPorts(given) : undefined;
@@ -66,6 +72,7 @@ export async function claim(given: ClusterSetup, report: (line: string) => void)
     setup,
     left: ports?.offset ? ports.wanted : [],
     removed: await removedMembers(setup),
+    whyInProject,
     release: async () => {
       await ports?.release();
       lock.close();
@@ -76,6 +83,30 @@ export async function claim(given: ClusterSetup, report: (line: string) => void)
 function refuse(...obstacles: (string | undefined)[]): void {
   const lines = obstacles.flatMap((line) => line === undefined ? [] : [`cannot start: ${line}`]);
   if (lines.length > 0) throw new Error(lines.join("\n"));
+}
+
+/** Moves the data out of the project if it can, and locks the directory that then has the data. */
+async function claimData(
+  setup: ClusterSetup,
+  report: (line: string) => void,
+): Promise<{ lock: Deno.FsFile; dataDirectory: string; whyInProject?: string }> {
+  const { dataFolder, keepsDataInPlace, config } = setup;
+  const ids = config.members.map(({ id }) => id);
+  let lock = await claimDirectory(setup, report);
+  // Read the pointer again under the lock, because another start may just have written it.
+  if (movedData(dataFolder) === undefined) {
+    if (keepsDataInPlace) return { lock, dataDirectory: dataFolder };
+    const whyInProject = await makePointer(dataFolder, ids);
+    if (whyInProject !== undefined) return { lock, dataDirectory: dataFolder, whyInProject };
+  }
+  const dataDirectory = dataOf(dataFolder);
+  if (dataDirectory !== setup.dataDirectory) {
+    using _folderLock = lock;
+    lock = await claimDirectory({ ...setup, dataDirectory }, report);
+  }
+  const hasMoved = await moveReplicas(dataFolder, ids).catch(({ message }) => refuse(message));
+  if (hasMoved) report(`moved the data from ${shortPath(dataFolder)} to ${dataDirectory}`);
+  return { lock, dataDirectory };
 }
 
 /**
@@ -103,7 +134,7 @@ async function claimDirectory(setup: ClusterSetup, report: (line: string) => voi
     );
   }
   if (file) report(`removed ${shortPath(path)} of supervisor ${file.supervisor.pid}, which has exited`);
-  ignoreMissing(() => retryIfBusySync(() => Deno.removeSync(path)));
+  removeSupervisorState(dataDirectory);
   return lock;
 }
 
@@ -139,6 +170,9 @@ async function claimPorts(setup: ClusterSetup): Promise<Reservation & { readonly
     if (cluster.replicas.length > 0) refuse(leftoverText(cluster, setup));
   }
   refuse(secondClusterProblem(setup));
+  if (reservation.offset !== 0 && !setup.takesOtherPorts) {
+    refuse(await ownPortsProblem(setup, file.value.members));
+  }
   writeRecord(setup, wanted, reservation.offset);
   return { ...reservation, wanted };
 }

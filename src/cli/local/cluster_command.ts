@@ -5,9 +5,9 @@ import { placeText } from "../../config/cluster.ts";
 import { UsageError } from "../text/arguments.ts";
 import { writeAll, writeNote } from "../text/output.ts";
 import { formatTable } from "../text/table.ts";
+import { cleanWithPointer } from "./clean_moved.ts";
 import { askSupervisor } from "./control.ts";
 import {
-  clean,
   type ClusterSetup,
   elsewhereText,
   endLeftovers,
@@ -27,6 +27,7 @@ const LOG_LINES = 100;
 export const CLUSTER_VERBS: Readonly<Record<string, readonly [names: string, help: string]>> = {
   status: ["", "show each replica, its process and its state"],
   logs: ["[r2]", `show the last ${LOG_LINES} log lines; with -f, also show new lines`],
+  directory: ["", "print the directory that has the data and the logs"],
   stop: ["[r2]", "stop the named replicas, or else all replicas and the supervisor"],
   start: ["[r2]", "start replicas that are not running"],
   restart: ["r2", "stop and start, one replica after another"],
@@ -63,7 +64,8 @@ export async function clusterCommand(
   const ids = [...new Set(names)];
   checkWords(setup, verb, ids);
   if (verb === "logs") return await showLogs(setup, ids, { isFollowing });
-  if (verb === "clean") return print(await clean(setup, ids));
+  if (verb === "directory") return print(setup.dataDirectory);
+  if (verb === "clean") return print(await cleanWithPointer(setup, ids));
   await control(setup, verb, ids, { startFlags, isJson });
 }
 
@@ -75,6 +77,7 @@ function checkWords({ config, clusterCommand }: ClusterSetup, verb: string, ids:
   const known = config.members.map(({ id }) => id);
   const unknown = ids.find((id) => !known.includes(id));
   if (unknown !== undefined) throw new UsageError(`no replica "${unknown}"; there are ${known.join(", ")}`);
+  if (verb === "directory" && ids.length > 0) throw new UsageError("directory takes no replica");
   const needsNames = /^\w/.test(CLUSTER_VERBS[verb]![0]);
   if (needsNames && ids.length === 0) {
     throw new UsageError(

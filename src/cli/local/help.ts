@@ -16,15 +16,18 @@ export const LOCAL_FLAGS: Flags = {
   config: { value: "FILE", help: "cluster file (default: cluster.toml, else quartet-local/cluster.toml)" },
   data: {
     value: "DIR",
-    help: "directory for all replicas of your own cluster file (default: data beside it)",
+    help: "directory for all replicas of your own cluster file (default: in your state directory)",
   },
   binary: { value: "FILE", help: "run the replicas with this compiled quartet" },
   from: { value: "FILE", help: "make a new cluster with the keyspaces and settings of this backup" },
-  private: { help: "give the cluster a secret that only you can read; later starts keep it" },
+  private: { help: "give the cluster a secret, even on Linux; later starts keep it" },
   insecure: { help: "let every account of this machine use the cluster, until it stops" },
+  "other-ports": { help: "start on other ports if another cluster of yours has those of this one" },
   detach: { help: "start in the background", short: "d" },
   follow: { help: "with logs: also show new lines", short: "f" },
   json: { help: "with status: print one JSON object" },
+  orphans: { help: "with clean: list the data of deleted projects, and remove it after asking" },
+  yes: { help: "with clean --orphans: do not ask" },
   rebuild: { help: "with restart: set the data aside and refill the replica from the others" },
   restore: { help: "with restart: stop all named replicas, then start them from copies" },
   "accept-loss": {
@@ -46,7 +49,7 @@ USAGE
 DESCRIPTION
 Without a verb, starts the replicas of the cluster file and shows their logs. Ctrl-C stops them. If there is no cluster
 file, it makes one in quartet-local, with N replicas (default: ${REPLICAS_DEFAULT}). A client in this directory or below it finds the cluster.
-If its ports are taken, the cluster gets others. -d keeps it running after you log out. The verbs also control replicas
+If another account has its ports, it gets others. -d keeps it running after you log out. The verbs also control replicas
 that you have started by hand from the same cluster file.
 If only the file in quartet-local is missing, a start writes it again from the data.
 A cluster that was started with --config or --data needs the same flags in later commands. See also: quartet help lab

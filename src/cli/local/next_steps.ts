@@ -3,28 +3,37 @@
  *
  * @module
  */
-import { join } from "@std/path";
-import { placeText } from "../../config/cluster.ts";
-import { findRecord, SECRET_FILE } from "../../config/file/local_record.ts";
+import { type ClusterConfig, type HostAndPort, placeText } from "../../config/cluster.ts";
+import { findPortSecret } from "../../config/file/port_secret.ts";
 import { admissionNote } from "../../host/admission.ts";
 import { WIRE_PORT } from "../cluster/new_file.ts";
+import { shellWord } from "../../base/shell_word.ts";
 import type { Claim } from "./claim.ts";
 import { type ClusterSetup, startsInsecure } from "./data_directory.ts";
 import { isListingCostly } from "./os_process.ts";
 import { portHolderText } from "./other_cluster.ts";
 import { placesOf } from "./ports.ts";
-import { typedPath } from "./program.ts";
+import { shortPath, typedPath } from "./program.ts";
 
 export async function nextSteps(claim: Claim): Promise<string[]> {
   const { config, clientCommand } = claim.setup;
-  const place = config.members.find(({ id, http }) => http !== undefined && !claim.removed.includes(id))
-    ?.http;
-  const scheme = config.settings.tls === "required" ? "https" : "http";
+  const http = config.members.find(({ id, http }) => http !== undefined && !claim.removed.includes(id))?.http;
   return [
     `  ${clientCommand} put 7 hello\n  ${clientCommand} get 7\n`,
     ...await portWarning(claim),
-    ...place === undefined ? [] : [`${scheme}://${placeText(place)}/ shows the cluster in a browser.`],
+    ...dataWarning(claim),
+    ...http === undefined || config.local?.isPrivate
+      ? []
+      : [`${urlOf(http, config)} shows the cluster in a browser.`],
     ...accessLines(claim.setup),
+  ];
+}
+
+function dataWarning({ whyInProject, setup }: Claim): string[] {
+  if (whyInProject === undefined) return [];
+  return [
+    `The data stays in ${shortPath(setup.dataDirectory)}, because ${whyInProject}.\n` +
+    "Hide that folder from development servers, file watchers and image builds; see quartet help lab.",
   ];
 }
 
@@ -47,20 +56,39 @@ async function portWarning({ left, setup }: Claim): Promise<string[]> {
   ];
 }
 
-/**
- * The file with the secret that `--private` has generated; undefined if the cluster has no secret or a different
- * one.
- */
-export function privateSecretFile({ config, configFile }: ClusterSetup): string | undefined {
-  const directory = findRecord(configFile)?.directory;
-  return directory && config.secretFile === join(directory, SECRET_FILE) ? config.secretFile : undefined;
+/** The file with the secret that a start has made; undefined if the cluster has no secret or a different one. */
+export function privateSecretFile({ config }: ClusterSetup): string | undefined {
+  return config.local?.isPrivate ? config.secretFile : undefined;
 }
 
 function accessLines(setup: ClusterSetup): string[] {
   const note = admissionNote(setup.config, { isInsecure: startsInsecure(setup) });
-  if (note !== undefined) return [`${note.text[0]!.toUpperCase()}${note.text.slice(1)}.`];
+  if (note !== undefined) return [`${note[0]!.toUpperCase()}${note.slice(1)}.`];
   const file = privateSecretFile(setup);
-  return file === undefined
-    ? []
-    : [`The cluster is private. The browser asks for the secret in ${typedPath(file)}`];
+  if (file === undefined) return [];
+  return [
+    `The cluster is private. Your commands and programs get in by themselves; others need ${typedPath(file)}`,
+  ];
+}
+
+/**
+ * How a browser and curl get into the first of these replicas that has a port secret. The lines contain that secret,
+ * so keep them out of logs.
+ */
+export function loginLines(config: ClusterConfig, ids: readonly string[]): string[] {
+  if (!config.local?.isPrivate) return [];
+  for (const { id, http } of config.members) {
+    const found = http && ids.includes(id) ? findPortSecret(http) : undefined;
+    if (found === undefined) continue;
+    const url = urlOf({ host: found.host, port: http!.port }, config);
+    return [
+      `${url}#secret=${found.secret} shows the cluster in a browser, until ${id} stops.`,
+      `For ${url}, curl needs -H ${shellWord(`@${found.file}`)}`,
+    ];
+  }
+  return [];
+}
+
+function urlOf(place: HostAndPort, { settings }: ClusterConfig): string {
+  return `${settings.tls === "required" ? "https" : "http"}://${placeText(place)}/`;
 }

@@ -5,6 +5,10 @@
  * @module
  */
 import { existsSync } from "node:fs";
+import { Connection } from "../../client/connection.ts";
+import { type HostAndPort, type Member, placeText } from "../../config/cluster.ts";
+import { ownAccount } from "../../config/file/local_record.ts";
+import type { Sender } from "../../config/local.ts";
 import {
   findOwnCluster,
   findOwnClusterAt,
@@ -12,7 +16,11 @@ import {
   type OwnPaths,
   startDirectoryOf,
 } from "../cluster/own_cluster.ts";
+import type { ClusterSetup } from "./data_directory.ts";
 import { missingFileText } from "./missing_file.ts";
+import { placesOf } from "./ports.ts";
+
+const HELLO_WITHIN_MS = 1000;
 
 /** The error for a verb in a directory without a cluster file. `typed` is the command without its verb. */
 export async function noClusterText(typed: string): Promise<string> {
@@ -31,6 +39,40 @@ export async function portHolderText(
 ): Promise<string | undefined> {
   const holder = await findOwnClusterAt(addresses, { except: configFile });
   return holder && otherClusterText(holder, typed, "has the usual ports, and runs");
+}
+
+/**
+ * The reason to refuse other ports if a cluster of this account has those of `members`; otherwise undefined. Another
+ * account's cluster would refuse this project's programs, but the account's own would let them overwrite its keys.
+ */
+export async function ownPortsProblem(
+  { configFile, bareCommand, clusterCommand }: ClusterSetup,
+  members: readonly Member[],
+): Promise<string | undefined> {
+  const harm = "has the ports of this cluster, and would get the requests of this project's programs";
+  const other =
+    `To run both, give your programs the addresses that this prints: ${clusterCommand} -d --other-ports`;
+  const holder = await findOwnClusterAt(placesOf(members).map(placeText), { except: configFile });
+  if (holder !== undefined) {
+    return `your cluster in ${startDirectoryOf(holder.file)} ${harm}.\n` +
+      `Stop it, which keeps its data: ${bareCommand} ${flagsOf(holder)} stop\n${other}`;
+  }
+  const areOwn = await Promise.all(members.map(isOwnReplica));
+  const place = members.find((_, index) => areOwn[index]);
+  return place && `your replica on ${placeText(place)} ${harm}; stop it where you have started it.\n${other}`;
+}
+
+/** Whether a replica of this account answers at an address. This also finds one that was started by hand. */
+async function isOwnReplica({ host, port }: HostAndPort): Promise<boolean> {
+  let account: string | undefined;
+  const onHello = (hello: Sender): void => {
+    account = hello.local?.account ?? hello.account;
+  };
+  const connection = await Connection.open({ host, port, timeoutMs: HELLO_WITHIN_MS, onHello }).catch(() =>
+    undefined
+  );
+  connection?.close();
+  return account !== undefined && account === ownAccount();
 }
 
 function otherClusterText(cluster: OwnPaths, typed: string, state = "runs"): string {

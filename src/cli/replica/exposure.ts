@@ -8,6 +8,7 @@ import type { ClusterConfig, Listen } from "../../config/cluster.ts";
 import { namesTls } from "../../config/agreed.ts";
 import { modeAdvice } from "../../config/file/mode_advice.ts";
 import { isReadableSecret, modeText, reachableText, secretProblem } from "../../config/file/secret.ts";
+import { tellsAccountsApart } from "../../host/socket_owners.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { isGenerated } from "../../protocol/secret_text.ts";
 import { type ConfigurationStart, isUnjoined, runningConfig } from "../../replica/configuration/stored.ts";
@@ -57,7 +58,15 @@ function missingSecretProblem(
 ): Problem | undefined {
   const options = { isInsecure: insecureBy !== undefined, listen };
   const problem = secretProblem(file, options) ?? (start && secretProblem(runningConfig(start), options));
-  return problem && advised(problem.text, problem.mend);
+  if (problem !== undefined) return advised(problem.text, problem.mend);
+  if (file.secret !== undefined || options.isInsecure || tellsAccountsApart()) return undefined;
+  const local = file.isFromEnvironment
+    ? ""
+    : "start the cluster with quartet replica --local, which makes a secret, or ";
+  return advised(
+    "no secret is set, and this system cannot tell accounts apart, so every account could read and write",
+    `${local}set QUARTET_SECRET for all replicas and clients; to admit every account, set QUARTET_INSECURE=1`,
+  );
 }
 
 function readableSecretProblem({ path, isSecretInFile, account }: Exposure): Problem | undefined {

@@ -10,7 +10,10 @@ import { VIEW_ENVIRONMENT } from "../../start/view_start.ts";
 export const REPLICA_FLAGS: Flags = {
   config: { value: "FILE", help: "cluster file (default: cluster.toml, else the file that --local wrote)" },
   id: { value: "ID", help: "id of this replica in the cluster file" },
-  data: { value: "DIR", help: "data directory (default: data/ID beside the cluster file)" },
+  data: {
+    value: "DIR",
+    help: "data directory (default: data/ID beside the cluster file, unless --local has moved it)",
+  },
   listen: {
     value: "HOST[:PORT]",
     help: "listen here instead of on the address that others dial, as behind NAT",

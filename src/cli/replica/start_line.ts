@@ -3,9 +3,10 @@
  *
  * @module
  */
-import { dirname, join, resolve } from "@std/path";
+import { join, resolve } from "@std/path";
 import type { Consents } from "../../start/consent.ts";
 import { hasView, isSwitchedOn, VIEW_ENVIRONMENT } from "../../start/view_start.ts";
+import { dataFolderOf, replicaDataAt } from "../local/data_pointer.ts";
 import { type Arguments, UsageError } from "../text/arguments.ts";
 import { flagWords, secretWords } from "../text/shell.ts";
 import { shellWord } from "../../base/shell_word.ts";
@@ -30,7 +31,8 @@ export function insecureIn(flags: Flags, environment: Environment): Exposure["in
 }
 
 export function dataDirectoryOf(flags: Flags, path: string, id: string): string {
-  return resolve(flags.get("data") ?? join(dirname(path), "data", id));
+  const place = resolve(flags.get("data") ?? join(dataFolderOf(path), id));
+  return replicaDataAt(place, { isNamed: flags.has("data") });
 }
 
 export function consentsIn(flags: Flags): Consents {

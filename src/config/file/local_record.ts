@@ -1,6 +1,6 @@
 /**
  * Reads the record that `quartet replica --local` keeps for a cluster file: the cluster's owner, any replacement
- * ports, and the secret of `--private`. These are stored apart from the cluster file, because that file may be
+ * ports, and the place of its secret. These are stored apart from the cluster file, because that file may be
  * under version control or read-only. Replicas, commands and the library read the record together with the file.
  *
  * @module
@@ -11,7 +11,7 @@ import { contentHash, memberTables } from "../agreed.ts";
 import { type ClusterConfig, isLoopback, parseClusterConfig, placeText } from "../cluster.ts";
 import { isSameMark, type LocalMark, type Sender } from "../local.ts";
 import { attempt } from "../../base/attempt.ts";
-import { ifPermitted } from "../../base/permission.ts";
+import { ifReadable, ownUid, variable } from "./state_directory.ts";
 
 /** The content of `RECORD_FILE`. This is a disk format, so fields may only be added. */
 export interface LocalRecord extends Omit<LocalMark, "file"> {
@@ -26,7 +26,19 @@ export interface LocalRecord extends Omit<LocalMark, "file"> {
 }
 
 export const RECORD_FILE = "local.json";
+/** The secret itself, in the record of a test's cluster or of an earlier release. */
 export const SECRET_FILE = "secret";
+/** The path of the secret, which is in the account's state directory. */
+export const SECRET_POINTER = "secret_path";
+
+/** The file for the secret of the record in a directory. It does not exist if no start has made a secret. */
+export function secretFileIn(directory: string): string {
+  const inPlace = join(directory, SECRET_FILE);
+  if (ifReadable(inPlace, () => Deno.statSync(inPlace)) !== undefined) return inPlace;
+  const path = ifReadable(directory, () => Deno.readTextFileSync(join(directory, SECRET_POINTER)).trim());
+  // Accept only a name that a start draws, because a start may remove the file.
+  return path !== undefined && /[\\/]secrets[\\/][0-9a-f]{16}$/.test(path) ? path : inPlace;
+}
 
 /**
  * The two possible directories for the record of a cluster file: `beside` the file, and in the user's `home`. The
@@ -58,7 +70,7 @@ export function findRecord(
 /** The account of this process, as in `LocalMark.account`; undefined if the runtime does not report it. */
 export function ownAccount(): string | undefined {
   if (Deno.build.os === "windows") return variable("USERNAME");
-  return ifPermitted({ name: "sys", kind: "uid" }, () => Deno.uid()?.toString());
+  return ownUid()?.toString();
 }
 
 /**
@@ -100,13 +112,13 @@ export function withRecord(
     const isAdded = !members.some(({ id }) => id === sender.id);
     return !hasSecret && !isAdded && sender.account !== account && !hasDirectoryIn(data, sender);
   };
-  const secretFile = join(directory, SECRET_FILE);
+  const secretFile = secretFileIn(directory);
   const isPrivate = !hasSecret && attempt(() => Deno.statSync(secretFile)) !== undefined;
   return {
     ...config,
     members,
     content,
-    local: { mark, chosen: moved ? members : [], isStranger },
+    local: { mark, chosen: moved ? members : [], isStranger, isPrivate },
     ...(isPrivate && { secretFile }),
   };
 }
@@ -141,12 +153,4 @@ function hasDirectoryIn(data: string, { id, epoch }: Sender): boolean {
 export function realFile(path: string): string {
   const directory = resolve(dirname(path));
   return join(ifReadable(directory, () => Deno.realPathSync(directory)) ?? directory, basename(path));
-}
-
-export function ifReadable<T>(path: string, action: () => T): T | undefined {
-  return ifPermitted({ name: "read", path }, action);
-}
-
-function variable(name: string): string | undefined {
-  return ifPermitted({ name: "env", variable: name }, () => Deno.env.get(name));
 }

@@ -67,6 +67,8 @@ export interface Backend {
   readonly bearer?: Bearer;
   /** The same replica with only the rights of a token. Without this function, tokens are refused. */
   readonly limitedTo?: (bearer: Bearer) => Backend;
+  /** A further secret that clients may send; see `config/file/port_secret.ts`. */
+  readonly portSecret?: string | undefined;
   /** Called with the host of a client that has sent the old secret. */
   readonly onOldSecret?: (host: string) => void;
 }

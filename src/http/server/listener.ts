@@ -70,6 +70,11 @@ export class Listener {
     return this.#port;
   }
 
+  /** The IP address of the listener. Requires: it is listening. */
+  get host(): string {
+    return (this.#server.address() as { readonly address: string }).address;
+  }
+
   /** Wakes the listener, unless it has accepted a connection since the last call. */
   sweep(): void {
     const isQuiet = this.#acceptedCount === this.#countAtSweep;

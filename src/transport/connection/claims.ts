@@ -75,6 +75,7 @@ export class Claims {
       },
       hmac: config.secret === undefined ? undefined : hmacOf(config.secret),
       oldHmac: config.oldSecret === undefined ? undefined : hmacOf(config.oldSecret),
+      portHmac: options.portSecret === undefined ? undefined : hmacOf(options.portSecret),
     };
   }
 

@@ -81,7 +81,7 @@ async function shortPrograms(terminal: Terminal): Promise<void> {
   await terminal.runProgram(blocksIn("ts", README)[0]!);
   await terminal.runProgram(programWith('"user:1"'));
   // `package_test.ts` runs the programs that need the installed package.
-  const examples = blocksIn("js").filter((code) => !/^\/\/ (shop|vite\.config)\.mjs/.test(code));
+  const examples = blocksIn("js").filter((code) => !/^\/\/ shop\.mjs/.test(code));
   await terminal.runProgram(withClient(`${examples.join("")}shared.close();`));
 }
 

@@ -13,9 +13,9 @@ async function follow(examples: readonly Example[]): Promise<void> {
   await using machine = await LoneMachine.make();
   let here = machine.folder("here");
   const program = quartetCommand(binaryUnderTest(), []).flat().map((word) => `'${word}'`).join(" ");
+  const variables = `TMPDIR='${machine.folder("tmp")}' XDG_STATE_HOME='${machine.folder("state")}'`;
   for (const { line, command, expected } of examples) {
-    const script =
-      `export TMPDIR='${machine.directory}'; quartet() { ${program} "$@"; }; { ${command}\n} 2>&1 && pwd >&2`;
+    const script = `export ${variables}; quartet() { ${program} "$@"; }; { ${command}\n} 2>&1 && pwd >&2`;
     const { code, stdout, stderr } = await machine.run(here, "sh", "-c", script);
     const where = `line ${line}: $ ${command} prints\n${stdout}`;
     assertMatch(spaced(stdout), patternOf(expected!), where);

@@ -71,7 +71,7 @@ Deno.test({
     assertEquals(other.code, 64);
     assertMatch(
       other.stderr,
-      /^error: --local 3: the cluster in quartet-local has 4 replicas; start it with .* replica --local 4, or remove it with its data: rm -r quartet-local\n$/,
+      /^error: --local 3: the cluster in quartet-local has 4 replicas; start it with .* replica --local 4, or remove it with its data: .* clean && rm -r quartet-local\n$/,
     );
     const second = await machine.start(here, ["replica", "--local", "4"], "Ctrl-C");
     await machine.quartet(here, "replica", "--local", "kill", "r1", "r2", "r3", "r4");

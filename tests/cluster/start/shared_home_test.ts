@@ -111,7 +111,7 @@ Deno.test({
     assertEquals((await machine.quartet(home, "client", "put", "7", "mine")).code, 0);
     await machine.quartet(home, "replica", "--local", "stop");
     const { stdout } = await machine.quartet(home, "replica", "--local", "-d");
-    const path = join(home, /asks for the secret in (.*)/.exec(stdout)![1]!);
+    const path = join(home, /others need (.*)/.exec(stdout)![1]!);
     assertEquals(Deno.statSync(path).mode! & 0o777, 0o600);
     const get = ["curl", "-s", "--noproxy", "*", "http://127.0.0.1:8411/v1/keyspaces/main/keys/7"];
     assertStringIncludes((await machine.run(home, ...get)).stdout, "unauthorized");

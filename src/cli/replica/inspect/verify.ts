@@ -1,4 +1,5 @@
 /** `quartet replica verify`: checks the whole data directory of a stopped replica. @module */
+import { replicaDataAt } from "../../local/data_pointer.ts";
 import { resolve } from "@std/path";
 import { counted } from "../../../base/counted.ts";
 import { bytesText } from "../../../view/machines.ts";
@@ -78,7 +79,7 @@ async function verify(given: Arguments, output: Output): Promise<number> {
 export function dataOf({ flags, words }: Arguments, name: string): string {
   const data = flags.get("data");
   const [word] = words;
-  if (data !== undefined && word === undefined) return data;
+  if (data !== undefined && word === undefined) return replicaDataAt(data, { isNamed: true });
   const example = `quartet replica ${name} --data ${data ?? word ?? "data/r1"}`;
   throw new UsageError(
     word === undefined

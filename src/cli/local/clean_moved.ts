@@ -1,0 +1,83 @@
+/** The part of `clean` that concerns data in the state directory; see `data_pointer.ts`. @module */
+import { dirname, join } from "@std/path";
+import { attempt } from "../../base/attempt.ts";
+import { printable } from "../../base/printable.ts";
+import { stateDirectory } from "../../config/file/state_directory.ts";
+import { retryIfBusy } from "../../host/busy_file.ts";
+import { isAbsent } from "../../host/disk_error.ts";
+import { UsageError } from "../text/arguments.ts";
+import { writeAll } from "../text/output.ts";
+import { clean, type ClusterSetup, isInUse, SUPERVISOR_LOCK } from "./data_directory.ts";
+import { CLUSTERS_FOLDER, lastFolderOf, ownerOf, pointerPath } from "./data_pointer.ts";
+import { removePointer } from "./move_data.ts";
+import { shortPath } from "./program.ts";
+
+/** Like `clean`, and also removes the pointer once the data is gone. */
+export async function cleanWithPointer(setup: ClusterSetup, named: readonly string[]): Promise<string> {
+  const { dataFolder, dataDirectory } = setup;
+  if (dataFolder === dataDirectory) return await clean(setup, named);
+  const report = await clean(setup, named);
+  if (named.length > 0) {
+    // Put back the directory if it was removed as empty. Otherwise the cluster's data would count as missing.
+    Deno.mkdirSync(dataDirectory, { recursive: true, mode: 0o700 });
+    return report;
+  }
+  // Keep the pointer if the user has left files with the data.
+  if (!isAbsent(dataDirectory)) return report;
+  removePointer(dataFolder);
+  await Deno.remove(dirname(dataDirectory), { recursive: true });
+  // Also remove what an interrupted move has left in the project. Otherwise the next start would use it.
+  if (!isAbsent(dataFolder)) await clean({ ...setup, dataDirectory: dataFolder }, named);
+  return report;
+}
+
+/** `clean` for a folder whose data is missing or another project's: removes only the pointer. */
+export function disown(folder: string): void {
+  removePointer(folder);
+  writeAll(Deno.stdout, `removed ${shortPath(pointerPath(folder))}, and no data\n`);
+}
+
+/** Lists the data whose project is gone, and removes it if the user agrees. Throws `UsageError` otherwise. */
+export async function cleanOrphans({ isAgreed }: { readonly isAgreed: boolean }): Promise<void> {
+  const print = (text: string): void => {
+    writeAll(Deno.stdout, `${printable(text)}\n`);
+  };
+  const orphans = await findOrphans();
+  if (orphans.length === 0) return print("no data is left of deleted projects");
+  for (const data of orphans) print(`${data} belonged to ${dirname(lastFolderOf(data)!)}`);
+  if (!isAgreed) {
+    print("A project that was only moved keeps its data if you first run the verb status in it.");
+    if (!Deno.stdin.isTerminal()) {
+      throw new UsageError("nothing was removed: there is no terminal to confirm it; add --yes");
+    }
+    if (!/^y(es)?$/i.test(prompt("remove this data? [y/N]") ?? "")) {
+      throw new UsageError("nothing was removed");
+    }
+  }
+  // Search again, because a project may have claimed its data while the question was open.
+  for (const data of (await findOrphans()).filter((each) => orphans.includes(each))) {
+    await retryIfBusy(() => Deno.remove(dirname(data), { recursive: true }));
+    print(`removed ${data}`);
+  }
+}
+
+/** The data directories to which their last project no longer points, and which no process uses. */
+async function findOrphans(): Promise<string[]> {
+  const state = stateDirectory();
+  if (state === undefined) return [];
+  const orphans = [];
+  for (const data of pathsIn(join(state, CLUSTERS_FOLDER)).map((each) => join(each, "data"))) {
+    if (lastFolderOf(data) === undefined || ownerOf(data) !== undefined) continue;
+    const locks = await Promise.all([
+      isInUse(data, SUPERVISOR_LOCK),
+      ...pathsIn(data).map((each) => isInUse(each)),
+    ]);
+    if (!locks.some(Boolean)) orphans.push(data);
+  }
+  return orphans;
+}
+
+function pathsIn(directory: string): string[] {
+  const entries = attempt(() => [...Deno.readDirSync(directory)]) ?? [];
+  return entries.map(({ name }) => join(directory, name)).sort();
+}

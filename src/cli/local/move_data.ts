@@ -1,0 +1,150 @@
+/**
+ * Moves the data of a local cluster out of its project; `data_pointer.ts` shows the result.
+ *
+ * The pointer is synced first, and each replica's directory is then renamed. So after a crash each directory is whole
+ * in one of the two places, and the next start moves the rest. The folder itself stays, because it may have files of
+ * the user.
+ * @module
+ */
+import { dirname, join } from "@std/path";
+import { attempt } from "../../base/attempt.ts";
+import { stateDirectory } from "../../config/file/state_directory.ts";
+import { retryIfBusySync } from "../../host/busy_file.ts";
+import { syncDirectory } from "../../host/deno_disk.ts";
+import { isAbsent, reasonOf } from "../../host/disk_error.ts";
+import { makeStateFolder, randomName, replaceFile } from "../../host/private_files.ts";
+import { clusterFilePath, isInUse, isOfReplica, removeIfUnused, SUPERVISOR_LOCK } from "./data_directory.ts";
+import { CLUSTERS_FOLDER, lastFolderOf, movedData, pointerPath, wayBackPath } from "./data_pointer.ts";
+import { formerIds, hasOurIgnoreFile, IGNORE_FILE, writeIgnoreFile } from "./ignore_file.ts";
+import { ignoreMissing } from "./os_process.ts";
+import { shortPath } from "./program.ts";
+
+const MARKER_START = "quartet has moved the data of this replica to ";
+
+/**
+ * Gives a folder a pointer to a new, empty directory in the state directory. Returns the reason if the data has to stay.
+ *
+ * Requires: the caller has locked the folder, and no replica runs there.
+ */
+export async function makePointer(folder: string, ids: readonly string[]): Promise<string | undefined> {
+  const clusters = makeStateFolder(CLUSTERS_FOLDER);
+  if (clusters === undefined) return `${stateDirectory() ?? "your home directory"} cannot be written`;
+  // Leave the data on the project's file system: the home of a container may not last, and that of a lab is slow.
+  if (!canRename(folder, clusters)) return `${dirname(clusters)} is on another file system`;
+  if (ids.some((id) => isAttached(join(folder, id)))) {
+    return "a replica's directory is a link or a mount point";
+  }
+  const data = join(clusters, randomName(), "data");
+  Deno.mkdirSync(data, { recursive: true, mode: 0o700 });
+  recordOwner(data, folder);
+  await syncAll(dirname(data), clusters, dirname(clusters), dirname(dirname(clusters)));
+  const pointer = pointerPath(folder);
+  Deno.mkdirSync(dirname(pointer), { recursive: true });
+  Deno.writeTextFileSync(join(dirname(pointer), IGNORE_FILE), "*\n");
+  replaceFile(pointer, `${data}\n`, 0o644);
+  await syncAll(dirname(pointer), folder);
+  return undefined;
+}
+
+/** Whether the user has put a directory elsewhere, by a link or a mount. */
+function isAttached(path: string): boolean {
+  const found = attempt(() => Deno.lstatSync(path));
+  return found !== undefined && (found.isSymlink || found.dev !== Deno.statSync(dirname(path)).dev);
+}
+
+/** Tries a rename, because it also fails between two mounts of one device. */
+function canRename(source: string, target: string): boolean {
+  const name = `probe-${randomName()}`;
+  const paths = [join(source, name), join(target, name)] as const;
+  const isRenamed = attempt(() => {
+    Deno.mkdirSync(paths[0]);
+    Deno.renameSync(...paths);
+    return true;
+  });
+  for (const path of paths) attempt(() => Deno.removeSync(path));
+  return isRenamed === true;
+}
+
+/** Notes that the data belongs to this folder, whose project may have been renamed. */
+export function recordOwner(data: string, folder: string): void {
+  const path = Deno.realPathSync(folder);
+  if (lastFolderOf(data) !== path) replaceFile(wayBackPath(data), `${path}\n`, 0o600);
+}
+
+/**
+ * Moves the directories and logs of replicas from a folder to the place to which it points, and leaves markers.
+ * Returns whether it has moved a directory. Throws an error with a message for the user.
+ *
+ * Requires: the caller has locked that place.
+ */
+export async function moveReplicas(folder: string, ids: readonly string[]): Promise<boolean> {
+  const data = movedData(folder)!;
+  const known = [...ids, ...formerIds(folder)];
+  const entries = [...Deno.readDirSync(folder)].filter(({ name }) => isOfReplica(name, known));
+  const directories = entries.filter(({ isDirectory }) => isDirectory).map(({ name }) => name);
+  for (const name of directories) await requireMovable(join(folder, name), join(data, name));
+  // Put a directory where earlier releases read `cluster.json`, so that they fail until all markers are written.
+  // Otherwise they could start an empty replica after a crash between a rename and its marker.
+  const blocker = clusterFilePath(folder);
+  if (directories.length > 0) {
+    Deno.mkdirSync(blocker, { recursive: true });
+    await syncAll(folder);
+  }
+  const logs = entries.map(({ name }) => name).filter((name) => name.endsWith(".log"));
+  for (const name of [...directories, ...logs.filter((each) => isAbsent(join(data, each)))]) {
+    move(join(folder, name), join(data, name));
+  }
+  if (hasOurIgnoreFile(folder)) writeIgnoreFile(folder, ids);
+  for (const id of ids.filter((each) => isAbsent(join(folder, each)))) {
+    Deno.writeTextFileSync(join(folder, id), `${MARKER_START}${join(data, id)}\n`);
+  }
+  await syncAll(data, folder);
+  for (const path of [blocker, join(folder, "supervisor.log"), join(folder, SUPERVISOR_LOCK)]) {
+    attempt(() => Deno.removeSync(path));
+  }
+  return directories.length > 0;
+}
+
+async function requireMovable(source: string, target: string): Promise<void> {
+  if (await isInUse(source)) throw new Error(`another process uses ${shortPath(source)}; stop it first`);
+  if (isAbsent(target)) return;
+  throw new Error(
+    `${
+      shortPath(source)
+    } and ${target} are data of the same replica; move the one that you do not want elsewhere`,
+  );
+}
+
+function move(source: string, target: string): void {
+  try {
+    retryIfBusySync(() => Deno.renameSync(source, target));
+  } catch (cause) {
+    throw new Error(
+      `${shortPath(source)} cannot be moved to ${target}: ${reasonOf(cause)}; move it there yourself`,
+    );
+  }
+}
+
+/** Removes the markers and the pointer of a folder, so that its next start makes a new cluster. Removes no data. */
+export function removePointer(folder: string): void {
+  for (const { name, isFile } of [...Deno.readDirSync(folder)]) {
+    const path = join(folder, name);
+    if (isFile && isMarker(path)) Deno.removeSync(path);
+  }
+  ignoreMissing(() => Deno.removeSync(clusterFilePath(folder)));
+  Deno.removeSync(dirname(pointerPath(folder)), { recursive: true });
+  removeIfUnused(folder);
+}
+
+function isMarker(path: string): boolean {
+  // Check the size first, because the folder may have large files of the user.
+  return attempt(() =>
+    Deno.statSync(path).size < 8192 && Deno.readTextFileSync(path).startsWith(MARKER_START)
+  ) ??
+    false;
+}
+
+async function syncAll(...directories: readonly string[]): Promise<void> {
+  // Ignore a failure, because some file systems cannot sync a directory. A replica reports that when it starts.
+  for (const directory of directories) await syncDirectory(directory).catch(() => {});
+}

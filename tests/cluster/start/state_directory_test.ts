@@ -1,0 +1,233 @@
+/** A local cluster in a project that is not below the temporary directory, as a developer has it. @module */
+import { existsSync } from "node:fs";
+import { assert, assertEquals, assertMatch, assertNotEquals, assertStringIncludes } from "@std/assert";
+import { join } from "@std/path";
+import { ROOT } from "../../../scripts/repository.ts";
+import { shellWord } from "../../../src/base/shell_word.ts";
+import { quartetProgram } from "../../../src/testing/quartet_command.ts";
+import { unless, whyNoMount, whyNoProgram } from "../../harness/abilities.ts";
+import { asRoot } from "../../harness/accounts.ts";
+import { Installation, whyNoRelease } from "../../harness/last_release.ts";
+import { LoneMachine } from "../../harness/lone_machine.ts";
+import { whyNoNamespaces } from "../../harness/namespaces.ts";
+import { binaryUnderTest } from "../../harness/processes.ts";
+import { SmallDisk } from "../../harness/small_disk.ts";
+
+const WHY_NOT = await whyNoNamespaces() ?? await whyNoProgram("curl", "python3", "unshare");
+const QUARTET = quartetProgram(binaryUnderTest()).map(shellWord).join(" ");
+const LOCAL = `${QUARTET} replica --local`;
+const CLIENT = `${QUARTET} client --timeout 20s`;
+/** In a user namespace without a map, all accounts have the same id, as if the system could not tell them apart. */
+const UNCHECKED = "unshare -U";
+const CURL = "curl -s -m 20 --noproxy '*' -o /dev/null -w '%{http_code}'";
+/** The last release that kept the data in the project. */
+const RELEASE = { commit: "d5d446dd", version: "0.15.0" };
+
+class Developer {
+  state: string;
+  temporary: string;
+
+  constructor(readonly machine: LoneMachine) {
+    this.state = machine.folder("state");
+    this.temporary = machine.folder("tmp");
+  }
+
+  /** Runs a shell line in a project, checks its exit code, and returns its output. */
+  async run(project: string, line: string, expectedCode = 0): Promise<string> {
+    const cwd = join(this.machine.directory, project);
+    Deno.mkdirSync(cwd, { recursive: true });
+    const variables = [`XDG_STATE_HOME=${this.state}`, `TMPDIR=${this.temporary}`];
+    const { code, stdout, stderr } = await this.machine.run(cwd, "env", ...variables, "sh", "-c", line);
+    assertEquals(code, expectedCode, `${line}\n${stdout}${stderr}`);
+    return stdout + stderr;
+  }
+
+  /** Runs the command that follows `words` in a message. */
+  follow(project: string, message: string, words: string): Promise<string> {
+    return this.run(project, new RegExp(`${words}: (.*)`).exec(message)![1]!);
+  }
+
+  async assertValue(project: string, value: string): Promise<void> {
+    assertEquals(await this.run(project, `${CLIENT} get card 2>/dev/null`), `${value}\n`);
+  }
+
+  /** The files of a project that contain one of these texts, or a token or secret of the state directory. */
+  leaks(project: string, ...texts: string[]): Promise<string> {
+    const hidden =
+      `for f in $(find ${this.state} ${this.temporary} -path '*/secrets/*' -o -path '*/tokens/*'); ` +
+      "do echo $(cat $f); done";
+    const patterns = `{ ${hidden}; printf '%s\\n' '"token": ' ${texts.join(" ")}; }`;
+    return this.run(project, `${patterns} | grep -RlFf - . ; find . -name secret`);
+  }
+}
+
+function developerTest(name: string, test: (developer: Developer) => Promise<void>, whyNot?: string): void {
+  Deno.test(unless(WHY_NOT ?? whyNot, name), async () => {
+    await using machine = await LoneMachine.make();
+    await test(new Developer(machine));
+  });
+}
+
+developerTest(
+  "A project has no value, token or secret, and keeps its data when it is renamed",
+  async (me) => {
+    await me.run("shop", `${LOCAL} 1 -d --private && ${CLIENT} put card 4111-marker`);
+    assertEquals(await me.leaks("shop", "4111-marker"), "");
+    assertEquals(Deno.statSync(join(me.state, "quartet")).mode! & 0o777, 0o700);
+    assertMatch(
+      await me.run("shop", `grep -rl 4111-marker "$(${LOCAL} directory)"`),
+      /\/state\/.*\/r1\/log-/,
+    );
+    await me.assertValue("shop/src", "4111-marker");
+
+    await me.run(".", "cp -a shop copy");
+    const refusal = await me.run("copy", `${LOCAL} stop`, 5);
+    assertStringIncludes(refusal, "is a copy of");
+    await me.run("copy", `${QUARTET} replica --id r1`, 64);
+    await me.follow("copy", refusal, "first run");
+    await me.assertValue("shop", "4111-marker");
+
+    await me.run("shop", `${LOCAL} stop && mv ../shop ../store`);
+    await me.run("store", `${LOCAL} -d`);
+    await me.assertValue("store", "4111-marker");
+    await me.run("store", `${LOCAL} stop && ${QUARTET} replica verify --data quartet-local/data/r1`);
+    await me.run("copy", `${LOCAL} -d && ! ${CLIENT} get card && ${LOCAL} stop && ${LOCAL} clean`);
+    assert(!existsSync(join(me.machine.directory, "copy/quartet-local/data")));
+
+    await me.run("store", `mv ${me.state}/quartet/clusters ${me.state}/away`);
+    assertStringIncludes(await me.run("store", `${LOCAL} -d`, 5), "the data of this cluster is missing");
+    await me.run("store", `mv ${me.state}/away ${me.state}/quartet/clusters`);
+    assertStringIncludes(await me.run("copy", `${LOCAL} clean --orphans --yes`), "no data is left");
+    await me.run(".", "rm -r store");
+    assertMatch(await me.run("copy", `${LOCAL} clean --orphans`, 64), /belonged to .*\/store\/.*add --yes/s);
+    await me.run("copy", `${LOCAL} clean --orphans --yes`);
+    assertEquals(
+      await me.run(".", `find ${me.state}/quartet/clusters ${me.state}/quartet/tokens -mindepth 1`),
+      "",
+    );
+  },
+);
+
+developerTest(
+  "A start moves the data and the secret out of a project, also after a crash halfway",
+  async (me) => {
+    // A test's cluster keeps everything in place, as earlier releases did.
+    const inPlace = `TMPDIR=${me.machine.directory} ${LOCAL}`;
+    await me.run("shop", `${QUARTET} client init --replicas 2 && mkdir data && echo mine >data/prices.csv`);
+    await me.run("shop", `${inPlace} -d --private && ${CLIENT} put card 4111-marker ALL`);
+    assertEquals(await me.run(".", "ls state"), "");
+    assertStringIncludes(await me.run("shop", `${LOCAL} -d`, 5), "already running");
+    assertStringIncludes(await me.run("shop", `${LOCAL} stop && ${LOCAL} -d`), "moved the data");
+    assertEquals(await me.leaks("shop", "4111-marker"), "");
+    assertEquals(await me.run("shop", "ls data"), "prices.csv\nr1\nr2\n");
+
+    const moved = (await me.run("shop", `${LOCAL} directory`)).trim();
+    await me.run("shop", `${LOCAL} stop && rm data/r2 && mkdir data/r2 data/cluster.json`);
+    assertStringIncludes(await me.run("shop", `${LOCAL} -d`, 5), "are data of the same replica");
+    await me.run("shop", `rmdir data/r2 && mv ${moved}/r2 data && ${LOCAL} -d`);
+    assertEquals(await me.leaks("shop", "4111-marker"), "");
+    assertMatch(await me.run("shop", `${CLIENT} inspect card`), /1 key, all equal/);
+    await me.run("shop", `${LOCAL} stop && ${LOCAL} clean r1 r2 && ${LOCAL} clean`);
+    assertEquals(
+      await me.run("shop", `ls -A data ${me.state}/quartet/clusters | grep -v :`),
+      "\nprices.csv\n",
+    );
+  },
+);
+
+developerTest("A cluster of 0.15.0 keeps its keys, and that release then starts no empty one", async (me) => {
+  await using release = await Installation.make(RELEASE);
+  const old = release.last.map(shellWord).join(" ");
+  await me.run("shop", `${old} replica --local 1 -d --private && ${old} client put card kept --timeout 20s`);
+  await me.run("shop", `${LOCAL} stop && ${LOCAL} -d`);
+  await me.assertValue("shop", "kept");
+  await me.run("shop", `${LOCAL} stop`);
+  assertStringIncludes(await me.run("shop", `${old} replica --local -d`, 5), "data/r1 cannot be created");
+}, await whyNoRelease(RELEASE));
+
+developerTest("The data stays if the home is on another file system, and outlasts that home", async (me) => {
+  await using disk = await SmallDisk.mount(5_000_000);
+  me.state = disk.directory;
+  assertMatch(await me.run("shop", `${LOCAL} 1 -d --private`), /The data stays in .* another file system/);
+  await me.run("shop", `${CLIENT} put card kept`);
+  assertEquals(await me.leaks("shop"), "");
+  await me.run("shop", `${LOCAL} stop && rm -r ${me.state}/quartet`);
+
+  me.state = "/dev/null/no home";
+  assertMatch(await me.run("shop", `${LOCAL} -d`), /The data stays in .* cannot be written.*is private/s);
+  me.state = disk.directory;
+  await me.assertValue("shop", "kept");
+  assertEquals(await me.leaks("shop"), "");
+}, await whyNoMount());
+
+developerTest("A second project gets other ports only if it asks, or is a test's", async (me) => {
+  await me.run("shop", `${LOCAL} 1 -d`);
+  const refusal = await me.run("blog", `${LOCAL} 1 -d`, 5);
+  assertMatch(refusal, /your cluster in .*\/shop has the ports/);
+  assertStringIncludes(await me.run("tmp/pytest", `${LOCAL} 1 -d && ${LOCAL} stop`), "127.0.0.1:7421");
+  assertStringIncludes(await me.follow("blog", refusal, "that this prints"), "127.0.0.1:7421");
+  await me.run("blog", `${LOCAL} stop && ${LOCAL} -d && ${LOCAL} stop`);
+  await me.follow("blog", refusal, "keeps its data");
+
+  await me.run("wiki", `${QUARTET} client init --replicas 1`);
+  await me.machine.start(join(me.machine.directory, "wiki"), ["replica", "--id", "r1"], "ready");
+  assertStringIncludes(await me.run("shop", `${LOCAL} -d`, 5), "your replica on 127.0.0.1:7411");
+});
+
+developerTest(
+  "Where accounts look alike, only the owner's programs get in, with no secret that lasts",
+  async (me) => {
+    const started = await me.run("shop", `${UNCHECKED} ${LOCAL} 2 -d`);
+    const [, secret] = /8411\/#secret=(\w+)/.exec(started)!;
+    const [, flag] = /curl needs (.*)/.exec(started)!;
+    const answer = (port: number, words: string): Promise<string> =>
+      me.run("shop", `${CURL} ${words} http://127.0.0.1:${port}/v1/status`);
+    assertEquals([await answer(8411, ""), await answer(8411, flag!)], ["401", "200"]);
+    assertEquals(await me.leaks("shop", secret!), "");
+
+    await me.run("other", `${CLIENT} --connect localhost:7412 put card by-port`);
+    const python = `from quartet import Client; print(Client("http://localhost:8411", "main").get("card"))`;
+    assertEquals(await me.run("other", `PYTHONPATH=${ROOT}/src/python python3 -Bc '${python}'`), "by-port\n");
+    const library = `import { connect } from "${ROOT}/src/client/library/exports.ts"; ` +
+      `const kv = await connect({ addresses: "127.0.0.1:7411" }); console.log(await kv.get("card")); kv.close();`;
+    const deno = `${Deno.execPath()} eval --config ${ROOT}/deno.json`;
+    assertEquals(await me.run("other", `${deno} '${library}'`), "by-port\n");
+
+    // What a client sends to the port of a crashed replica opens neither its peer nor its successor.
+    const sent = `-H 'Authorization: Bearer ${secret}'`;
+    await me.run("shop", `${LOCAL} kill r1`);
+    assertEquals(await answer(8412, sent), "401");
+    await me.run("shop", `${UNCHECKED} ${LOCAL} start r1`);
+    assertEquals([await answer(8411, sent), await answer(8411, flag!)], ["401", "200"]);
+    assertNotEquals(/#secret=(\w+)/.exec(await me.run("shop", `${LOCAL} status`))![1], secret);
+
+    await me.run("shop", `${LOCAL} stop`);
+    assertEquals(await asRoot('ls "$1"', join(me.state, "quartet/ports")), "");
+    await me.run("shop", `${UNCHECKED} ${LOCAL} -d --insecure`);
+    assertEquals(await answer(8411, ""), "200");
+    await me.assertValue("shop", "by-port");
+  },
+);
+
+developerTest(
+  "Where accounts look alike, a replica by hand needs a secret, and RealCluster makes one",
+  async (me) => {
+    await me.run("shop", `${QUARTET} client init --replicas 1`);
+    for (const line of ["replica --id r1", "replica --id r1 --check"]) {
+      assertMatch(
+        await me.run("shop", `${UNCHECKED} ${QUARTET} ${line}`, 64),
+        /cannot\s+tell\s+accounts\s+apart/,
+      );
+    }
+    await me.run("shop", `QUARTET_INSECURE=1 ${UNCHECKED} ${QUARTET} replica --id r1 --check`);
+    const test = `import { connect } from "${ROOT}/src/client/library/exports.ts"; ` +
+      `import { RealCluster } from "${ROOT}/src/testing/exports.ts"; ` +
+      "await using cluster = await RealCluster.start({ replicas: 1 }); " +
+      "const kv = await connect({ addresses: cluster.addresses }); " +
+      'await kv.put(7, "in"); kv.close(); ' +
+      'console.log(await cluster.get(7), (await fetch(cluster.url("r1") + "/v1/status")).status);';
+    const deno = `no_proxy='*' ${UNCHECKED} ${Deno.execPath()} eval --config ${ROOT}/deno.json`;
+    assertEquals(await me.run("shop", `${deno} '${test}'`), "in 401\n");
+    assertEquals(await me.run(".", "ls state"), "");
+  },
+);
