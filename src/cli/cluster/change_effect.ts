@@ -8,7 +8,8 @@ import type { Agreed, ConfigStatus } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Asking, Call } from "../text/verb.ts";
 import { copyProgress } from "../../placement/move_estimates.ts";
-import { answered, askConfigurations, newestOf } from "./newest.ts";
+import { askContact } from "./contact.ts";
+import { ANSWER_MS, answered, askConfigurations, newestOf } from "./newest.ts";
 import { OperatorStepWatch } from "./operator_step.ts";
 import { copyLines, type MoveView } from "../view/change_plan.ts";
 import { askStatuses } from "../../view/ask_statuses.ts";
@@ -21,13 +22,18 @@ import { POLL_INTERVAL_MS } from "./change_proposal.ts";
 export const TIMEOUT_DEFAULT_MS = 600_000;
 /** Time between two progress reports while keys are being copied. */
 const PROGRESS_INTERVAL_MS = 5000;
-/** Time that a replica has to answer a request for its status. */
-export const ANSWER_MS = 2000;
-/** A replica that has not answered for this long counts as down. A restart that a change causes takes less time. */
+/**
+ * A change no longer waits for a replica that has been silent or cut off for this long, nor for a broken link. A restart
+ * that a change causes takes less time.
+ */
 const DOWN_MS = 5000;
 
-/** The newest configuration after a change, and the members that are down. */
-export type InEffect = ConfigStatus & { readonly down: readonly string[] };
+/** The newest configuration after a change, and the members for which the change has not waited. */
+export type InEffect = ConfigStatus & {
+  readonly down: readonly string[];
+  /** Those of `down` that answer, but reach no majority. */
+  readonly cutOff: readonly string[];
+};
 
 export interface AwaitedChange {
   readonly number: number;
@@ -39,8 +45,8 @@ export interface AwaitedChange {
 }
 
 /**
- * Waits until the edits of configuration `number` are in effect. Does not wait for members that are down, unless the
- * change moves keys between replicas.
+ * Waits until the edits of configuration `number` are in effect. Does not wait for members that are down or cut off,
+ * unless the change moves keys between replicas.
  */
 export async function awaitEffect(
   call: Call,
@@ -50,6 +56,7 @@ export async function awaitEffect(
   const output = isQuiet ? call.output.asJson() : call.output;
   const steps = new OperatorStepWatch(call);
   const heardMs = new Map(wereDown.map((id) => [id, -Infinity]));
+  let adoptingMs = clock.nowMs();
   let shown = "";
   let progressMs = clock.nowMs() + PROGRESS_INTERVAL_MS;
   let waiting: string | undefined;
@@ -60,7 +67,7 @@ export async function awaitEffect(
     signal: call.interrupt?.stop,
   };
   const poll = async (): Promise<Result<InEffect, Failure> | undefined> => {
-    const known = answered(await askConfigurations(call));
+    const { known, connected, cutOff } = await askContact(call);
     const newest = newestOf(known.filter((each) => each.number >= number));
     const undone = newest && editsText(editsBetween(newest.content, withEdits(newest.content, edits)));
     if (undone) {
@@ -68,12 +75,15 @@ export async function awaitEffect(
         `the change was cancelled or overtaken: configuration ${newest.number} lacks it (${undone})`;
       return fail({ code: "conflict", message });
     }
-    for (const { replica } of known) heardMs.set(replica, clock.nowMs());
+    for (const { replica } of known) if (!cutOff.includes(replica)) heardMs.set(replica, clock.nowMs());
     const down = (newest ? membersOf(newest) : []).filter((id) =>
       (heardMs.get(id) ?? beganMs) < clock.nowMs() - DOWN_MS
     );
-    waiting = newest && (waitsIn(newest, known) ?? await missingAfter(call, newest, down));
-    if (newest !== undefined && waiting === undefined) return ok({ ...newest, down });
+    waiting = newest && waitsIn(newest, known.filter(({ replica }) => !down.includes(replica)));
+    if (newest === undefined || waiting !== undefined) adoptingMs = clock.nowMs();
+    const ignoresLinks = connected.length > 0 && adoptingMs < clock.nowMs() - DOWN_MS;
+    waiting ??= newest && await missingAfter(call, newest, { down, ignoresLinks });
+    if (newest !== undefined && waiting === undefined) return ok({ ...newest, down, cutOff });
     await steps.check();
     // Say what the change waits for only during a move or after a long wait. A short wait is normal, for example for
     // the first leader of a new keyspace.
@@ -113,12 +123,12 @@ function waitsIn(newest: ConfigStatus, known: readonly ConfigStatus[]): string |
 async function missingAfter(
   call: Call,
   { content }: Agreed,
-  down: readonly string[],
+  { down, ignoresLinks }: { readonly down: readonly string[]; readonly ignoresLinks: boolean },
 ): Promise<string | undefined> {
   const config = configOf({ content });
   if (!config.ok) return undefined;
   const needed = config.value.members.filter(({ id }) => !down.includes(id));
-  const missing = await missingForUp(call, needed, { areAll: true });
+  const missing = await missingForUp(call, needed, { areAll: true, ignoresLinks });
   return missing.ok ? missing.value[0] : missing.failure.message;
 }
 

@@ -6,7 +6,8 @@ import type { Agreed, ConfigStatus } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Asking, Call } from "../text/verb.ts";
 
-const ANSWER_MS = 2000;
+/** Time that a replica has to answer a request for its configuration or status. */
+export const ANSWER_MS = 2000;
 
 /** The newest configuration that any replica reports. */
 export async function newestConfiguration(call: Call): Promise<Result<ConfigStatus, Failure>> {
@@ -61,7 +62,8 @@ export function strangerCount(config: Agreed, asked: readonly string[]): number 
   return asked.filter((id) => isWithout(config, id) && !config.founders?.includes(id)).length;
 }
 
-function mayLeadTo(one: ConfigStatus, other: ConfigStatus): boolean {
+/** Whether `other` may be the same configuration as `one`, or a later one of the same cluster. */
+export function mayLeadTo(one: ConfigStatus, other: ConfigStatus): boolean {
   if (one.identity !== undefined) return one.identity === other.identity;
   return one.unjoined || mayStemFrom(other, one) || strangerCount(other, [one.replica]) === 0;
 }
