@@ -38,19 +38,20 @@ export function loneFileProblem(
 /** Returns a function that reads the cluster file at `path` again; undefined for a replica without a file. */
 export function listingReader(launched: Launched, path: string): (() => Listing) | undefined {
   if (launched.file.isFromEnvironment) return undefined;
-  return () => ({ path, ids: readIds(path), ...localPlaces(launched) });
+  return () => ({ path, ...readFile(path), ...localPlaces(launched) });
 }
 
-function readIds(path: string): Listing["ids"] {
+function readFile(path: string): Pick<Listing, "ids" | "content"> {
   let text: string;
   try {
     text = textOf(Deno.readFileSync(path));
   } catch (cause) {
-    return fail(`${path} cannot be read: ${reasonOf(cause)}`);
+    return { ids: fail(`${path} cannot be read: ${reasonOf(cause)}`) };
   }
   const config = parseConfigText(text, path);
   // Leave out what is wrong. The refusal goes to a client, and the problem may quote a secret in the file.
-  return config.ok ? ok(idsIn(config.value)) : fail(`${path} is invalid (quartet replica --check says why)`);
+  if (!config.ok) return { ids: fail(`${path} is invalid (quartet replica --check says why)`) };
+  return { ids: ok(idsIn(config.value)), content: config.value.content };
 }
 
 function idsIn({ members }: ClusterConfig): ReplicaId[] {

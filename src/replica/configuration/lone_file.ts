@@ -19,6 +19,8 @@ export interface Listing {
   readonly path?: string | undefined;
   /** The ids in the file, or why it cannot be read. */
   readonly ids: Result<readonly ReplicaId[], string>;
+  /** The content of the file, unless it cannot be read. */
+  readonly content?: ClusterTable | undefined;
   /** Only in a local cluster: the data directory with which `--local` runs a replica. */
   readonly localDirectoryOf?: ((id: ReplicaId) => string) | undefined;
 }

@@ -1,5 +1,6 @@
 /** Tests of `src/replica/configuration/ignored_edits.ts` on a real `Replica`. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { ok } from "../../../src/base/failure.ts";
 import { type ClusterTable, FORMAT } from "../../../src/config/agreed.ts";
 import { parseClusterConfig } from "../../../src/config/cluster.ts";
 import { openEdits, startOf } from "../../../src/replica/configuration/stored.ts";
@@ -56,6 +57,56 @@ Deno.test("An edit that repeats an earlier command is logged once, and one that 
     assertEquals(restartWith(stage, rate(8)), []);
     assertEquals(stage.config.settings.hintsPerSecond, 8);
   }
+});
+
+/** A replica that can read its cluster file while it runs, and that file. */
+function withFileOnDisk(): { readonly stage: ReplicaStage; readonly disk: { content?: ClusterTable } } {
+  const disk: { content?: ClusterTable } = { content: table() };
+  const readListing = () => ({ ids: ok(["r1", "r2", "r3"]), content: disk.content });
+  return { stage: ReplicaStage.whole({ file: table(), readListing }), disk };
+}
+
+Deno.test("An edit after the last command may return to the value of an earlier one, also at a second start", () => {
+  const { stage, disk } = withFileOnDisk();
+  agree(stage, rate(7), rate(9));
+  disk.content = rate(7);
+  agree(stage, table({ settings: { hints_per_second: 9, request_timeout_ms: 900 } }));
+  assertEquals(restartWith(stage, rate(7)), []);
+  assertEquals(stage.config.settings.hintsPerSecond, 7);
+});
+
+Deno.test("An edit before the last command does not undo it, but the same edit counts once it is made again", () => {
+  const { stage, disk } = withFileOnDisk();
+  agree(stage, rate(7));
+  disk.content = rate(7);
+  agree(stage, rate(9));
+  assertEquals(restartWith(stage, table()), [], "a restart for a change keeps the file of the last start");
+  assertOnce(restartWith(stage, rate(7)), /hints_per_second\) is ignored/);
+  assertEquals(stage.config.settings.hintsPerSecond, 9);
+  assertEquals([restartWith(stage, rate(9)), restartWith(stage, rate(7))], [[], []]);
+  assertEquals(stage.config.settings.hintsPerSecond, 7);
+});
+
+Deno.test("An edit does not undo a command at whose time the file could not be read", () => {
+  const { stage, disk } = withFileOnDisk();
+  agree(stage, rate(7));
+  delete disk.content;
+  agree(stage, rate(9));
+  assertOnce(restartWith(stage, rate(7)), /hints_per_second\) is ignored/);
+});
+
+Deno.test("An edit does not bring back members that a command has removed", () => {
+  const { stage } = withFileOnDisk();
+  agree(stage, table({ memberCount: 4 }), table());
+  assertOnce(restartWith(stage, table({ memberCount: 4 })), /replica r4\) is ignored/);
+});
+
+Deno.test("Beside a replica of 0.15.0, an edit that repeats a command is ignored, as it is there", () => {
+  const { stage } = withFileOnDisk();
+  agree(stage, rate(7), rate(9));
+  stage.linkUp("r3", 19);
+  stage.tick(200);
+  assertOnce(restartWith(stage, rate(7)), /hints_per_second\) is ignored/);
 });
 
 Deno.test("An edit is logged when a later configuration overrides it, and not when that agrees with it", () => {
