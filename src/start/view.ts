@@ -66,10 +66,10 @@ export async function openView(
     const other = views.find((each) => each.ok && each.value.id === id) ?? views[0]!;
     return other.ok ? ok({ number: 0, value: { content: other.value.config.content } }) : other;
   };
-  const afterLeaving = async (): Promise<ConfigurationStart> => {
+  const afterLeaving = async (last: ClusterConfig): Promise<ConfigurationStart> => {
     onLeft(await emptyOut(dataDirectory));
     // Keep TLS on if a command has turned it on, because this server still accepts the secret of the cluster.
-    const { tls } = live.config.settings;
+    const { tls } = last.settings;
     const first = firstWith([self], tls === "off" ? undefined : tls);
     if (!first.ok) throw new TypeError(first.failure);
     const alone = startOf({ id, file, stored: undefined, isNew: true, joined: first.value });

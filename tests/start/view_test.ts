@@ -48,7 +48,7 @@ Deno.test("A removed member goes on alone under its id, however its host name is
     const data = await Deno.makeTempDir({ prefix: "quartet-view-" });
     const opened = await open(data, { VIEW: `${address},${B}`, IPPORT: address });
     assert(opened.ok);
-    const { members } = runningConfig(await opened.value.afterLeaving!());
+    const { members } = runningConfig(await opened.value.afterLeaving!(opened.value.file));
     assertEquals(members.map(({ id }) => id), [opened.value.id]);
     await Deno.remove(data, { recursive: true });
   }
@@ -65,7 +65,7 @@ Deno.test("A replica starts though its process ended while it moved its old data
       const disk = await openLockedDisk(data);
       const who = { cluster: file.cluster, id, entropy: { uint32: () => 7 } };
       await openIdentity(disk, who).finally(() => disk.close());
-      return afterLeaving!;
+      return () => afterLeaving!(file);
     };
     const leave = await start();
     await Deno.writeTextFile(join(data, MANIFEST), "");
