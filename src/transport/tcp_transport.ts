@@ -526,6 +526,7 @@ export class TcpTransport {
         this.#warningLog.warn("hello refused", { code: failure.code, reason: failure.message });
       },
       onHeld: (bytes) => this.#room.onHeld(bytes),
+      sharedMemory: this.#room.sharedMemory,
       warn: (text, fields) => options().log.write("warn", text, fields),
       halt: (cause) => this.#options.halt(cause),
     };

@@ -1,22 +1,30 @@
 /** Tests of the event stream of `src/http/routes/watch.ts`, and of streams in `src/http/server`. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { decodeText, encodeText } from "../../src/base/bytes.ts";
 import { ok, type Result } from "../../src/base/failure.ts";
 import { watchRoutes } from "../../src/http/routes/watch.ts";
+import { sharedBytes } from "../../src/http/server/event_stream.ts";
 import { errorResponse, type HttpResponse } from "../../src/http/server/exchange.ts";
 import type { Failure } from "../../src/protocol/failure.ts";
 import type { Reply } from "../../src/protocol/reply.ts";
 import type { Request } from "../../src/protocol/request.ts";
+import { type JsonParts, share } from "../../src/transport/codec/shared_json.ts";
 import { EchoServer } from "./raw_http.ts";
 import { StagedApi } from "./staged_api.ts";
 
 const GET = "GET /a HTTP/1.1\r\nHost: a\r\n\r\n";
+
+function textOf(part: string | JsonParts): string {
+  if (typeof part === "string") return part;
+  return part.map((each) => typeof each === "string" ? each : decodeText(sharedBytes(each))).join("");
+}
 
 /** The first events of a stream. */
 async function eventsOf(response: HttpResponse, count: number): Promise<string[]> {
   const end = new AbortController();
   const events: string[] = [];
   for await (const part of response.stream!.parts(end.signal)) {
-    events.push(part);
+    events.push(textOf(part));
     if (events.length === count) break;
   }
   end.abort();
@@ -105,7 +113,7 @@ Deno.test("A quiet watch sends an event well within the 5 s for which httpx wait
 
 /** A server whose response is a stream of `parts`. */
 function streaming(
-  parts: (signal: AbortSignal) => AsyncIterable<string>,
+  parts: (signal: AbortSignal) => AsyncIterable<string | JsonParts>,
   options: Parameters<typeof EchoServer.start>[0] = {},
 ): Promise<EchoServer> {
   const stream = { parts, last: (reason: string) => `ended: ${reason}` };
@@ -140,6 +148,27 @@ Deno.test("A stream is sent part by part until the server stops, and leaves conn
   clients[0]![Symbol.dispose]();
   clients[2]![Symbol.dispose]();
   await stopped;
+});
+
+Deno.test("Streams that send the same long value hold it once, so none is closed for lack of memory", async () => {
+  const value = "é\u2028".repeat(20_000);
+  const isOpen = Promise.withResolvers<void>();
+  await using echo = await streaming(async function* () {
+    await isOpen.promise;
+    yield ["data: ", share(value), "\n\n"];
+  }, { heldBytesMax: 300_000 });
+  using clients = new DisposableStack();
+  const readers = [];
+  for (let count = 0; count < 4; count++) {
+    const client = clients.use(await echo.open());
+    await client.send(GET);
+    await client.answer();
+    readers.push(client);
+  }
+  isOpen.resolve();
+  const event = `data: "${"é\\u2028".repeat(20_000)}"\n\n`;
+  const chunks = `${encodeText(event).length.toString(16)}\r\n${event}\r\n0\r\n\r\n`;
+  for (const reader of readers) assert(await reader.ended() === chunks, "a stream is cut off or garbled");
 });
 
 const EVENT_SOURCE = "GET /v1/keyspaces/a/watch HTTP/1.1\r\nHost: a\r\nAccept: text/event-stream\r\n" +

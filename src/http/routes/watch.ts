@@ -1,6 +1,15 @@
 /** `/v1/keyspaces/{keyspace}/watch`: the changes of keys as an event stream, for `EventSource`. @module */
+import { ok, type Result } from "../../base/failure.ts";
 import { watchKeys, type WatchOptions } from "../../client/watch.ts";
 import type { Failure } from "../../protocol/failure.ts";
+import type { Change, Reply } from "../../protocol/reply.ts";
+import {
+  hasLong,
+  type JsonParts,
+  replaceLong,
+  share,
+  SHARED_CHARS_MIN,
+} from "../../transport/codec/shared_json.ts";
 import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
 import { parametersOf, WATCH_FIELDS } from "../pages/openapi_fields.ts";
 import { NO_KEYSPACE, readResponses, textResponse } from "../pages/openapi_responses.ts";
@@ -90,7 +99,7 @@ export function watchRoutes({ ask }: Pick<Backend, "ask">): Route[] {
 async function* eventsOf(
   ask: Backend["ask"],
   options: WatchOptions & { readonly signal: AbortSignal },
-): AsyncGenerator<string, void, undefined> {
+): AsyncGenerator<string | JsonParts, void, undefined> {
   const end = new AbortController();
   options.signal.addEventListener("abort", () => end.abort(), { once: true });
   let failure: Failure | undefined;
@@ -106,10 +115,10 @@ async function* eventsOf(
   const begunMs = performance.now();
   const batches = watchKeys({
     ask: (request) => {
-      if (request.op !== "watch") return ask(request);
+      if (request.op !== "watch") return ask(request).then(withSharedValues);
       const lastedMs = Math.round(performance.now() - begunMs);
       const waitMs = request.wait_ms ?? Math.min(WAIT_MS_MAX, Math.max(WAIT_MS_MIN, lastedMs));
-      return ask({ ...request, wait_ms: waitMs, isNumbered: true });
+      return ask({ ...request, wait_ms: waitMs, isNumbered: true }).then(withSharedValues);
     },
     pause: () => Promise.resolve(),
     onFailure: (why) => {
@@ -127,6 +136,27 @@ async function* eventsOf(
     for (const event of batchEvents(value, after)) yield event;
     after = value.next;
   }
+}
+
+/**
+ * Replaces long values with their shared copies. A stream keeps its last answer until it has the next one, so each
+ * stream would otherwise keep the copy that was read for it.
+ */
+function withSharedValues(result: Result<Reply, Failure>): Result<Reply, Failure> {
+  if (!result.ok) return result;
+  const reply = result.value;
+  const isLong = (change: Change): boolean => hasLong(change, SHARED_CHARS_MIN);
+  if (reply.kind === "changes" && reply.changes.changes.some(isLong)) {
+    return ok({ ...reply, changes: { ...reply.changes, changes: reply.changes.changes.map(sharing) } });
+  }
+  if (reply.kind === "page" && reply.page.entries.some(isLong)) {
+    return ok({ ...reply, page: { ...reply.page, entries: reply.page.entries.map(sharing) } });
+  }
+  return result;
+}
+
+function sharing<T extends Change>(change: T): T {
+  return replaceLong(change, (value) => share(value).value);
 }
 
 function failureEvent(failure: Failure): string {

@@ -3,7 +3,8 @@ import { Buffer } from "node:buffer";
 import type { WatchBatch } from "../../client/watch.ts";
 import { encodeCursor, FIRST_CURSOR, parseCursor } from "../../protocol/cursor.ts";
 import type { NumberedChange } from "../../protocol/reply.ts";
-import { oneLine } from "../server/event_stream.ts";
+import { hasLong, type JsonParts, jsonParts, SHARED_CHARS_MIN } from "../../transport/codec/shared_json.ts";
+import { oneLine, sharedBytes } from "../server/event_stream.ts";
 
 /**
  * Limit on the size of the changes in one event, unless a single group of changes is larger. By default, Go's
@@ -14,7 +15,7 @@ const CHANGES_BYTES_MAX = 60 * 1024;
 /** Changes that belong in one event, as JSON with commas between them. */
 interface Group {
   readonly revision: number | undefined;
-  text: string;
+  readonly parts: JsonParts[number][];
 }
 
 /**
@@ -24,13 +25,13 @@ interface Group {
 export function* batchEvents(
   batch: WatchBatch,
   after: string | undefined,
-): Generator<string, void, undefined> {
+): Generator<string | JsonParts, void, undefined> {
   const isListing = batch.isReset || after === FIRST_CURSOR;
   let { isReset } = batch;
-  let texts: string[] = [];
+  let texts: JsonParts[] = [];
   let bytes = 0;
-  for (const { revision, text } of groupsOf(batch.changes, { isListing })) {
-    const size = Buffer.byteLength(text) + 1;
+  for (const { revision, parts } of groupsOf(batch.changes, { isListing })) {
+    const size = parts.reduce((sum, part) => sum + byteLengthOf(part), 1);
     if (texts.length > 0 && bytes + size > CHANGES_BYTES_MAX) {
       // A client resumes from the cursor `next`. If this event ends in the middle of a listing of the current values,
       // send `FIRST_CURSOR`, which starts the listing again, because no cursor can point into a listing.
@@ -42,7 +43,7 @@ export function* batchEvents(
       texts = [];
       bytes = 0;
     }
-    texts.push(text);
+    texts.push(parts);
     bytes += size;
   }
   yield eventOf(texts, { ...batch, isReset });
@@ -53,29 +54,47 @@ export function* batchEvents(
  * such as the writes of a transaction. If the watch was forwarded to another replica, its changes have no revisions,
  * and so form a single group. In a listing of the current values, each value is a group of its own.
  */
-function groupsOf(
+function* groupsOf(
   changes: readonly NumberedChange[],
   { isListing }: { readonly isListing: boolean },
-): Group[] {
-  const groups: Group[] = [];
+): Generator<Group, void, undefined> {
+  let last: Group | undefined;
   for (const { revision, ...change } of changes) {
-    const text = oneLine(JSON.stringify(change));
-    const last = groups.at(-1);
+    const parts = hasLong(change, SHARED_CHARS_MIN)
+      ? jsonParts((hide) => oneLine(JSON.stringify(hide(change))))
+      : [oneLine(JSON.stringify(change))];
     const isAlone = isListing && revision === undefined;
-    if (last === undefined || isAlone || last.revision !== revision) groups.push({ revision, text });
-    else last.text += `,${text}`;
+    if (last === undefined || isAlone || last.revision !== revision) {
+      if (last !== undefined) yield last;
+      last = { revision, parts: [...parts] };
+    } else last.parts.push(",", ...parts);
   }
-  return groups;
+  if (last !== undefined) yield last;
+}
+
+function byteLengthOf(part: JsonParts[number]): number {
+  return typeof part === "string" ? Buffer.byteLength(part) : sharedBytes(part).length;
 }
 
 function eventOf(
-  changes: readonly string[],
+  changes: readonly JsonParts[],
   { next, isReset, isStale }: Omit<WatchBatch, "changes">,
-): string {
+): string | JsonParts {
   const type = changes.length === 0 && !isReset ? "event: progress\n" : "";
   const reset = isReset ? '"reset":true,' : "";
   const stale = isStale ? ',"maybe_stale":true' : "";
-  return `${type}id: ${next}\ndata: {${reset}"changes":[${changes.join()}],"next":${
-    JSON.stringify(next)
-  }${stale}}\n\n`;
+  const parts: JsonParts[number][] = [];
+  let text = `${type}id: ${next}\ndata: {${reset}"changes":[`;
+  for (const [at, group] of changes.entries()) {
+    if (at > 0) text += ",";
+    for (const part of group) {
+      if (typeof part === "string") text += part;
+      else {
+        parts.push(text, part);
+        text = "";
+      }
+    }
+  }
+  text += `],"next":${JSON.stringify(next)}${stale}}\n\n`;
+  return parts.length === 0 ? text : [...parts, text];
 }

@@ -1,4 +1,6 @@
 /** Server-sent events (HTML standard, 9.2): the parts of an event stream that the server itself needs. @module */
+import { encodeText } from "../../base/bytes.ts";
+import type { SharedJson } from "../../transport/codec/shared_json.ts";
 import type { HttpRequest, HttpResponse } from "./exchange.ts";
 
 /** The head of an event stream. Without `X-Accel-Buffering`, nginx holds events back until its buffer is full. */
@@ -23,6 +25,13 @@ export function oneLine(json: string): string {
     /[\u0085\u2028\u2029]/g,
     (end) => `\\u${end.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
+}
+
+const SHARED_BYTES = new WeakMap<SharedJson, Uint8Array>();
+
+/** A shared value as it appears in an event. All streams get the same array. */
+export function sharedBytes(shared: SharedJson): Uint8Array {
+  return SHARED_BYTES.getOrInsertComputed(shared, ({ json }) => encodeText(oneLine(json)));
 }
 
 /** The last event of a stream. `error` is the JSON body of an error response. */

@@ -5,6 +5,7 @@ import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { Request } from "../../protocol/request.ts";
 import type { TraceStep } from "../../protocol/trace.ts";
+import type { JsonParts } from "../../transport/codec/shared_json.ts";
 import { stepText } from "../../view/steps.ts";
 
 /** A complete request. */
@@ -68,8 +69,8 @@ export interface HttpResponse {
 
 /** A response body that is streamed in parts. */
 export interface HttpStream {
-  /** Yields the parts of the body. Stops early if the signal is aborted. */
-  parts(signal: AbortSignal): AsyncIterable<string>;
+  /** Yields the parts of the body, of which some may have shared values. Stops early if the signal is aborted. */
+  parts(signal: AbortSignal): AsyncIterable<string | JsonParts>;
   /** The last part to send when the server ends the stream. `slow` means that the client stopped reading. */
   last(reason: "slow" | "stopping"): string;
 }

@@ -52,10 +52,20 @@ export class Output {
 
   /** Queues bytes for sending. Requires: the caller never changes the bytes. */
   write(bytes: Uint8Array): void {
+    this.#enqueue(bytes);
+    if (!this.#isWriting) this.#pump();
+  }
+
+  /** Like `write` for each array, but small ones share a socket write. */
+  writeAll(arrays: readonly Uint8Array[]): void {
+    for (const bytes of arrays.slice(0, -1)) this.#enqueue(bytes);
+    this.write(arrays.at(-1)!);
+  }
+
+  #enqueue(bytes: Uint8Array): void {
     if (this.#bytes === 0) this.#sentMs = this.#nowMs();
     this.#bytes += bytes.length;
     this.#queue.push(bytes);
-    if (!this.#isWriting) this.#pump();
   }
 
   /** Drops all bytes not yet passed to the socket. */

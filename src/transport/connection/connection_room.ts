@@ -11,6 +11,7 @@ import type { TransportCounters, TransportOptions } from "../transport_options.t
 import type { WarningLog } from "../warning_log.ts";
 import { countFreeDescriptors } from "./descriptors.ts";
 import type { InboundConnection } from "./inbound_connection.ts";
+import { SharedMemory } from "./shared_memory.ts";
 
 /** Minimum time between two rounds of closing connections to free file descriptors. */
 const SHORTAGE_MS = 1000;
@@ -44,6 +45,7 @@ export class ConnectionRoom {
   /** The total memory that is held for all clients. */
   #heldBytes = 0;
   #isEvicting = false;
+  readonly sharedMemory: SharedMemory = new SharedMemory((bytes) => this.onHeld(bytes));
 
   constructor(parts: {
     readonly options: () => TransportOptions;

@@ -2,10 +2,10 @@
 import { assert, assertEquals } from "@std/assert";
 import { attempt } from "../../../src/base/attempt.ts";
 import { print } from "../../../scripts/print.ts";
-import { requiredInCi } from "../../harness/abilities.ts";
+import { requiredInCi, unless } from "../../harness/abilities.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 import { MemoryGroups, whyNoMemoryGroup } from "../../harness/memory_groups.ts";
-import { LocalCluster } from "../../harness/processes.ts";
+import { clusterTest, LocalCluster } from "../../harness/processes.ts";
 import { sized } from "../../harness/sized.ts";
 import { PATIENT } from "../../harness/cluster_file.ts";
 
@@ -121,3 +121,40 @@ Deno.test({
     }
   },
 });
+
+clusterTest(
+  unless(
+    Deno.build.os === "linux" ? undefined : "needs /proc",
+    "One put of 1 MB costs little memory, however many clients watch it",
+  ),
+  { replicas: 1, keyspaces: { main: { keys: "text" } }, settings: PATIENT, http: true },
+  async (cluster) => {
+    const value = "x".repeat(1_000_000);
+    using clients = new DisposableStack();
+    const writer = clients.use(new ClusterClient(cluster, 20_000));
+    const watch = { op: "watch", keyspace: "main", key: "config" } as const;
+    const begun = await writer.expect("r1", watch);
+    assert(begun.kind === "changes");
+    const pollers = Array.from({ length: 150 }, () => clients.use(new ClusterClient(cluster, 20_000)));
+    for (const poller of pollers) await poller.expect("r1", watch);
+    const { host, httpPort } = cluster.places[0]!;
+    const url = `http://${host}:${httpPort}/v1/keyspaces/main/watch?key=config`;
+    const streams = await Promise.all(Array.from({ length: 150 }, () => fetch(url)));
+    const beforeMib = peakMib(cluster, "r1");
+    const polls = pollers.map((poller) => poller.expect("r1", { ...watch, after: begun.changes.next }));
+    await writer.expect("r1", { op: "put", keyspace: "main", key: "config", value });
+    for (const reply of await Promise.all(polls)) {
+      assert(reply.kind === "changes" && reply.changes.changes[0]?.value === value);
+    }
+    for (const { body } of streams) {
+      let bytes = 0;
+      for await (const piece of body!) {
+        bytes += piece.length;
+        if (bytes > value.length) break;
+      }
+      assert(bytes > value.length, "a stream has ended early");
+    }
+    const grownMib = peakMib(cluster, "r1") - beforeMib;
+    assert(grownMib < 120, `the replica has grown by ${grownMib} MiB`);
+  },
+);

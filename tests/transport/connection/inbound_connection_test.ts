@@ -13,6 +13,7 @@ import {
   InboundConnection,
   type InboundContext,
 } from "../../../src/transport/connection/inbound_connection.ts";
+import { SharedMemory } from "../../../src/transport/connection/shared_memory.ts";
 import type { Socket } from "../../../src/transport/connection/line_channel.ts";
 import { digestOf } from "../../../src/config/digest.ts";
 import { encodeHello } from "../../../src/transport/hello.ts";
@@ -117,6 +118,7 @@ class Surroundings {
       onHeld: (bytes) => {
         this.heldBytes += bytes;
       },
+      sharedMemory: new SharedMemory((bytes) => this.heldBytes += bytes),
       halt: (cause) => {
         throw cause;
       },
