@@ -238,6 +238,17 @@ export const LIBRARY_BUGS = {
     testName: "A stream with fail_fast",
     changes: [{ file: OUTAGES, find: "this.#awaitRefusal(scope, evidence, replica);", put: "{}" }],
   },
+  lease_expires_by_wall_clock: {
+    judge: "healthy",
+    draw: { load: "backlogs" },
+    test: "tests/sim/library/clock_step_test.ts",
+    testName: "when the leader dies",
+    changes: [{
+      file: "replica/strong/expirations.ts",
+      find: "group.state.leases?.leftMs(key) ?? 0",
+      put: "0",
+    }],
+  },
   unknown_write_sent_again: {
     test: "tests/client/library/kv_client_test.ts",
     testName: "is not repeated after a lost connection",

@@ -28,7 +28,9 @@ export async function mixedReleases({ seed, cluster }: Scenario): Promise<Releas
 /** Adds a restart of each replica in turn, unless the judges of the scenario rely on its own faults. */
 export function withRollingRestart(scenario: Scenario): Scenario {
   const { phases, streams, cluster: { replicas }, faults } = scenario;
-  if (phases.healthy || phases.cleansUp || phases.quietMs !== undefined || streams !== undefined) {
+  // Leave out the step of the clocks under a lease, because a leader of 0.15.0 lets the lease expire.
+  if (phases.healthy) return { ...scenario, faults: faults.filter(({ kind }) => kind !== "clock") };
+  if (phases.cleansUp || phases.quietMs !== undefined || streams !== undefined) {
     return scenario;
   }
   // These restart by themselves.

@@ -16,6 +16,11 @@ export interface Clock {
   /** The wall-clock time. Unlike `nowMs`, it keeps advancing while the machine sleeps. */
   wallMs(): number;
   /**
+   * The time since the machine booted, accurate to a second; undefined if it is unknown. It includes sleeps, and does
+   * not change when the wall clock is set.
+   */
+  uptimeMs?(): number | undefined;
+  /**
    * Calls `run` after `ms`, and returns a function that cancels the timer. A timer with `isIdle` does not keep the
    * process alive.
    */

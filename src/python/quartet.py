@@ -20,6 +20,7 @@ import re
 import signal
 import socket
 import ssl
+import sys
 import threading
 import time
 import traceback
@@ -57,6 +58,9 @@ _BATCH_FIELDS: Json = {"get": [], "put": ["value", "ttl", "ttl_ms", "context"], 
 _UNITS = {"d": 86400, "h": 3600, "m": 60, "s": 1, "ms": 0.001}
 _DAY = _UNITS["d"]
 _TTL_MAX = 3650 * _DAY
+# A lock ignores a step of the wall clock up to this size where another clock counts sleeps. It heeds the rest of a
+# larger step, which may be the only sign that a virtual machine was suspended.
+_STEP_MAX = 10 if sys.platform == "linux" else 0
 _PAGE_MAX = 256  # the most keys in a page of a listing
 _BODY_MAX = 65536  # a replica accepts a body of this size, whatever its settings are
 
@@ -872,7 +876,8 @@ class Lock:
         return self._lost
 
     def _age(self) -> float:
-        return float(max(now - then for now, then in zip(_clocks(), self._state)))
+        steady, wall = _clocks()
+        return float(max(steady - self._state[0], wall - self._state[1] - _STEP_MAX))
 
     def _renew(self, time_left: float) -> None:
         asked = _clocks()
@@ -1146,7 +1151,9 @@ def _is_temporary(answer: Json) -> bool:
 
 
 def _clocks() -> tuple[float, float]:
-    """Both clocks, because the monotonic one may stand still while the machine sleeps."""
+    """A clock that nobody sets, and the wall clock, because the first may stand still while the machine sleeps."""
+    if sys.platform == "linux":
+        return time.clock_gettime(time.CLOCK_BOOTTIME), time.time()
     return time.monotonic(), time.time()
 
 

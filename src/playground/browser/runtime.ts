@@ -14,11 +14,12 @@ export const Buffer = {
 };
 
 /**
- * The client library imports `randomUUID` and `hostname` for its real clock. A simulated application does not use that
- * clock, so these stubs only satisfy the import.
+ * The client library imports `randomUUID`, `hostname` and `uptime` for its real clock. A simulated application does not
+ * use that clock, so these stubs only satisfy the import.
  */
 export const randomUUID = (): string => crypto.randomUUID();
 export const hostname = (): string => "";
+export const uptime = (): number => 0;
 
 const REMAINDERS = Int32Array.from({ length: 256 }, (_, rest) => {
   for (let bit = 0; bit < 8; bit++) rest = rest >>> 1 ^ (rest & 1) * 0xedb88320;

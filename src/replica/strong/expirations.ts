@@ -4,6 +4,8 @@
  * A value exists until an entry removes it. When the leader finds an expired value, the leader appends such
  * an entry before answering. So no later leader returns the value again, even if its clock is behind. Reads
  * at ONE may still return expired values.
+ *
+ * A lease expires only when its time has passed on the monotonic clock too (`state/held_leases.ts`).
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -36,6 +38,8 @@ interface Sweep {
   /** The last position that this sweep has reached in the expiry index, which lists keys by their expiry time. */
   after: ByteString | undefined;
   notBeforeMs: number;
+  /** When the first of the leases ends that this sweep had to pass over. */
+  leaseEndMs: number;
 }
 
 /** Removes expired values in all groups on one replica. */
@@ -67,8 +71,15 @@ export class Expirations {
     // Return before calling `agreedWallMs` (the time that the clocks of most members have passed), which is slow in
     // large clusters. Most keys never expire.
     if (expiring.length === 0) return then(undefined, 0);
-    const until = this.#core.peers.clocks.agreedWallMs();
-    const expired = expiring.filter((key) => state.get(key)!.expires! <= until);
+    const nowMs = this.#core.peers.clocks.agreedWallMs();
+    const expired = expiring.filter((key) =>
+      state.get(key)!.expires! <= nowMs && leaseLeftMs(group, key) === 0
+    );
+    if (expired.length === 0) return then(undefined, 0);
+    // Keep `until` below the expiry time of a lease that is about to replace one of these values. Otherwise a step of
+    // the clocks between the two entries would remove that lease as soon as it is written.
+    const replacing = group.unappliedLeases().filter(({ key }) => expired.includes(key));
+    const until = replacing.reduce((least, { expires }) => Math.min(least, expires - 1), nowMs);
     let unsettled: Unsettled | undefined;
     let removedCount = 0;
     let openCount = 1;
@@ -109,7 +120,8 @@ export class Expirations {
 
   #sweep(group: Group): void {
     const { queue: { now }, peers, store } = this.#core;
-    const sweep = this.#sweeps.get(group) ?? { isRunning: false, after: undefined, notBeforeMs: 0 };
+    const sweep = this.#sweeps.get(group) ??
+      { isRunning: false, after: undefined, notBeforeMs: 0, leaseEndMs: Infinity };
     this.#sweeps.set(group, sweep);
     if (sweep.isRunning || now.monotonicMs < sweep.notBeforeMs) return;
     const { keyspace } = group;
@@ -121,15 +133,26 @@ export class Expirations {
     const due = firstBatchOf(found, ({ key }) => store.get(keyspace.storeKey(key)));
     sweep.after = due.at(-1)?.place;
     if (due.length === 0) {
-      if (after !== undefined) sweep.notBeforeMs = now.monotonicMs + AGAIN_MS;
+      // Pause only until a lease ends, because a contender may be waiting for that lock.
+      if (after !== undefined) sweep.notBeforeMs = Math.min(now.monotonicMs + AGAIN_MS, sweep.leaseEndMs);
+      sweep.leaseEndMs = Infinity;
       return;
     }
+    const keys = due.map(({ key }) => keyspace.wireKey(key));
+    for (const key of keys) {
+      const leftMs = leaseLeftMs(group, key);
+      if (leftMs > 0) sweep.leaseEndMs = Math.min(sweep.leaseEndMs, now.monotonicMs + leftMs);
+    }
     sweep.isRunning = true;
-    this.settle(group, due.map(({ key }) => keyspace.wireKey(key)), (_unsettled, removedCount) => {
+    this.settle(group, keys, (_unsettled, removedCount) => {
       sweep.isRunning = false;
       this.#core.counters.add("values_expired", removedCount);
     });
   }
+}
+
+function leaseLeftMs(group: Group, key: WireKey): number {
+  return group.state.leases?.leftMs(key) ?? 0;
 }
 
 function hasDeadline(proposal: Proposal): boolean {

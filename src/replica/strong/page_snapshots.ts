@@ -11,10 +11,11 @@ import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { SCAN_SNAPSHOT_IDLE_MS, SCAN_SNAPSHOTS_MAX } from "../../protocol/limits.ts";
 import type { Page } from "../../protocol/reply.ts";
+import type { WireKey } from "../../protocol/request.ts";
 import { hasExpiredValue } from "../../versions/expiry.ts";
 import type { Core } from "../core/core.ts";
 import * as failures from "../core/failures.ts";
-import { pageBounds, pageEntry, readPage, type ScanRange } from "../core/pages.ts";
+import { pageBounds, pageEntry, readPage, type ScanRange, type StoredEntry } from "../core/pages.ts";
 import type { Group } from "./group.ts";
 import type { FrozenValues } from "./state/frozen_values.ts";
 
@@ -22,8 +23,9 @@ interface Snapshot {
   readonly values: FrozenValues;
   readonly index: number;
   readonly total: number | undefined;
-  /** Values that expire up to this time are left out. */
+  /** Values that expire up to this time are left out, except for `leases`. */
   readonly wallMs: number;
+  readonly leases: ReadonlySet<WireKey>;
   usedMs: number;
 }
 
@@ -51,6 +53,7 @@ export class PageSnapshots {
       index: group.appliedIndex,
       total: group.state.valuesRecord?.count,
       wallMs: peers.clocks.agreedWallMs(),
+      leases: group.state.leases?.keys() ?? new Set(),
       usedMs: queue.now.monotonicMs,
     });
   }
@@ -73,9 +76,10 @@ export class PageSnapshots {
     const bounds = pageBounds(range, config.settings.valueBytesMax);
     const { entries, more } = readPage(snapshot.values, keyspace, range, bounds);
     if (!more) this.#end(id);
+    const isLive = ({ key, versions }: StoredEntry): boolean =>
+      !hasExpiredValue(versions[0]!, snapshot.wallMs) || snapshot.leases.has(keyspace.wireKey(key));
     return ok({
-      entries: entries.filter(({ versions }) => !hasExpiredValue(versions[0]!, snapshot.wallMs))
-        .map((entry) => pageEntry(keyspace, entry, range)),
+      entries: entries.filter(isLive).map((entry) => pageEntry(keyspace, entry, range)),
       more,
       ...(more && { last: keyspace.wireKey(entries.at(-1)!.key) }),
       index: snapshot.index,

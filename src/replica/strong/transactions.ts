@@ -11,6 +11,9 @@ import type { StrongAsked } from "./asked.ts";
 /** The maximum size of the result of an increment, in bytes. */
 const COUNTER_ROOM = 256;
 
+/** Matches the key of a lock's holder or waiter (`client/library/lock_line.ts`), which is always a lease. */
+const LOCK_KEY = /^lock\/.*\/~\d{16}(@|$)/s;
+
 /** The reason why a transaction is invalid; undefined for a valid transaction. */
 export function transactionProblem(
   keyspace: Keyspace,
@@ -70,7 +73,8 @@ export function proposalOf(
       const timed = (operation: Operation): Operation => {
         if (operation.op !== "put" || operation.ttl_ms === undefined) return operation;
         const { ttl_ms, ...put } = operation;
-        return { ...put, expires: ttlStartMs() + ttl_ms };
+        const isLease = request.lease === true || LOCK_KEY.test(String(put.key));
+        return { ...put, expires: ttlStartMs() + ttl_ms, ...(isLease && { lease_ms: ttl_ms }) };
       };
       // Allow the results only what the transaction itself leaves of `valueBytesMax`, so that both together take no
       // more space than one value may.

@@ -7,6 +7,7 @@ import { Random } from "../../base/random.ts";
 import { SESSIONS_PER_MILLE } from "./draw_base.ts";
 import { withBacklogs, withOverwrites, withSlowWatcher } from "./draw_backlogs.ts";
 import { withCalmMoves } from "./draw_calm_moves.ts";
+import { withStepUnderLease } from "./draw_clock_steps.ts";
 import { drawCollecting, drawHarriedMoves, drawSessions } from "./draw_deliveries.ts";
 import { withElections } from "./draw_elections.ts";
 import { withLeaseFaults } from "./draw_lease.ts";
@@ -127,7 +128,7 @@ function drawLoaded(seed: number, given: DrawOptions): Scenario {
   if (given.load === "fail_fast") return withFailFast(scenario);
   return given.load === "outage"
     ? withOutage(scenario)
-    : withSlowWatcher(withOverwrites(withUpdates(withBacklogs(scenario))));
+    : withStepUnderLease(withSlowWatcher(withOverwrites(withUpdates(withBacklogs(scenario)))));
 }
 
 function drawCalmMoves(seed: number): Scenario {

@@ -9,6 +9,9 @@ import { type Fault, NO_FAULT, replicaName, type Scenario } from "./scenario.ts"
 /** Share of the seeds whose clocks are stepped. */
 const STEPS_PER_MILLE = 300;
 
+/** Share of the healthy seeds with a lease in which the clocks step under it. */
+const UNDER_LEASE_PER_MILLE = 300;
+
 /** The size of a clock step is one of these units, multiplied by 1 to `UNITS_MAX`. */
 const UNITS_MS = [1000, 10_000, 3_600_000, 86_400_000];
 const UNITS_MAX = 9;
@@ -48,6 +51,33 @@ export function withClockSteps(scenario: Scenario): Scenario {
   // Put the pauses from `drawFreezes` first, because `draw_programs.ts` generates writes during only the first two
   // long pauses in the list of faults.
   return { ...scenario, faults: [...freezes, ...scenario.faults, ...steps.flat()] };
+}
+
+/**
+ * In some scenarios, steps most or all clocks forward while a program holds a lease, by more than its time to live.
+ * Requires: the scenario comes from `withBacklogs`.
+ */
+export function withStepUnderLease(scenario: Scenario): Scenario {
+  const { seed, cluster, backlogs = [] } = scenario;
+  const random = Random.of(seed, "step under lease");
+  const holder = backlogs.find(({ lease }) => lease !== "none");
+  if (holder === undefined || !random.chance(UNDER_LEASE_PER_MILLE)) return scenario;
+  const ids = Array.from({ length: cluster.replicas }, (_, index) => replicaName(index));
+  const step: Fault = {
+    ...NO_FAULT,
+    kind: "clock",
+    replicas: random.shuffle(ids).slice(0, random.pick([ids.length, (ids.length >> 1) + 1])),
+    atMs: holder.atMs + random.below(random.pick([100, 1000])),
+    skewMs: holder.ttlMs + random.pick(UNITS_MS),
+  };
+  // Write only to the holder's strong keyspace. An eventual keyspace may refuse writes after a step, and in a
+  // healthy cluster no call may fail.
+  return {
+    ...scenario,
+    faults: [...scenario.faults, step],
+    steps: scenario.steps.filter(({ op }) => op === "get"),
+    backlogs: backlogs.filter(({ keyspace }) => keyspace === holder.keyspace),
+  };
 }
 
 /**

@@ -126,7 +126,7 @@ function isOperation(value: unknown): value is Operation {
   switch (value.op as Operation["op"]) {
     case "put":
       return isText(value.value) && isOptional(value.ttl_ms, isTtl) &&
-        isOptional(value.expires, isExpiryTime);
+        isOptional(value.expires, isExpiryTime) && isOptional(value.lease_ms, isTtl);
     case "increment":
       return Number.isSafeInteger(value.by);
     case "get":

@@ -168,7 +168,9 @@ Deno.test("About one seed in eight has a healthy cluster with backlogs, and othe
   );
   assert(healthy.length >= 5 && healthy.length <= 15, `${healthy.length} of 80`);
   for (const scenario of healthy) {
-    assert(scenario.backlogs?.length && scenario.faults.every(({ kind }) => kind === "slow_disk"));
+    assert(
+      scenario.backlogs?.length && scenario.faults.every(({ kind }) => ["slow_disk", "clock"].includes(kind)),
+    );
     assertEquals(parseScenario(scenarioDocument(scenario)), { ok: true, value: scenario });
   }
   assert(drawn.some(({ steps }) => steps.some(({ busyMs }) => busyMs)));

@@ -21,6 +21,7 @@ import type {
 import type { AppliedRecord, ClientRecord, OutcomeRecord, ValuesRecord } from "../../../messages/group.ts";
 import type { WatchHistory } from "../../watch/history.ts";
 import type { FrozenValues } from "./frozen_values.ts";
+import type { HeldLeases } from "./held_leases.ts";
 import { type ClientChanges, OnceClients } from "./once.ts";
 import { StateHash } from "./state_hash.ts";
 import { evaluate, type Evaluation, resultBytesMax } from "./transaction.ts";
@@ -59,9 +60,12 @@ export class StateMachine {
   leader: Origin = "";
   /** Whether `apply` has written a value with an expiry time. */
   hasExpiring = false;
+  /** Is told of each write of a lease. No outcome of a command depends on it. */
+  readonly leases: HeldLeases | undefined;
 
   /** `store` holds the values that are on disk. Each change is added to `history`. */
-  constructor(keyspace: Keyspace, store: StoreView, history?: WatchHistory) {
+  constructor(keyspace: Keyspace, store: StoreView, history?: WatchHistory, leases?: HeldLeases) {
+    this.leases = leases;
     this.#values = new StateValues(keyspace, store);
     this.#name = keyspace.name;
     this.#clients = new OnceClients(this.#clientsHash, outcomeReader(keyspace.name, store));
@@ -192,6 +196,7 @@ export class StateMachine {
     const stored = slot && this.#values.get(slot);
     if (stored?.expires === undefined || stored.expires > until) return;
     this.#values.put(slot!, stored, undefined);
+    this.leases?.delete(key);
     this.#history?.add(slot!.storeKey, { version: versionName(stored) });
   }
 
@@ -240,7 +245,10 @@ export class StateMachine {
   #transact(command: TransactionCommand): TransactionOutcome {
     const { outcome, writes } = this.evaluate(command);
     const { stamp } = command;
-    for (const [key, written] of writes) this.#write({ op: "write", key, stamp, ...written });
+    for (const [key, { value, expires, leaseMs }] of writes) {
+      this.#write({ op: "write", key, stamp, value, expires });
+      if (leaseMs !== undefined && expires !== undefined) this.leases?.add({ key, stamp, expires, leaseMs });
+    }
     return outcome;
   }
 
@@ -253,6 +261,7 @@ export class StateMachine {
       return { kind: "conflict", ...(stored && { stamp: stored.stamp, origin: stored.origin }) };
     }
     const origin = this.leader;
+    this.leases?.delete(key);
     if (slot !== undefined) {
       this.#values.put(
         slot,

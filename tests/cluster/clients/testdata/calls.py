@@ -755,6 +755,15 @@ class Locks(Case):
                 self.fails_with("closed", self.ledger.lock(self.key, wait=20).__enter__)
             self.assertLess(time.monotonic() - began, 19)
 
+    @unittest.skipUnless(sys.platform == "linux", "only Linux tells a step of the clock from a sleep")
+    def test_lock_outlasts_a_small_step_of_the_clock_but_no_sleep(self):
+        wall, steady = time.time, time.clock_gettime
+        with self.assertRaises(LockLost), self.ledger.lock(self.key, ttl=8) as lock:
+            with mock.patch("time.time", lambda: wall() + 9):
+                was_lost = lock.lost
+            with mock.patch("time.clock_gettime", lambda clock: steady(clock) + 9):
+                self.assertEqual((was_lost, lock.lost), (False, True))
+
     def test_deleted_lock_is_lost(self):
         with self.assertRaises(LockLost), self.ledger.lock(self.key) as lock:
             self.ledger.delete(lock.condition["key"])
