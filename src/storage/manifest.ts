@@ -5,8 +5,9 @@
  */
 import { mark } from "../base/mark.ts";
 import type { Disk } from "../ports.ts";
-import { CorruptionError } from "./corruption.ts";
+import { CorruptionError, type Damage } from "./corruption.ts";
 import { readSealed, writeSealed } from "./sealed_file.ts";
+import type { Table } from "./table/table.ts";
 
 /** File name of the manifest. */
 export const MANIFEST = "manifest";
@@ -22,6 +23,11 @@ const FORMAT = 4;
 export interface Manifest {
   /** The table numbers of each level; level 0 begins with the newest table. */
   readonly tables: readonly (readonly number[])[];
+  /**
+   * `Table.checksum` by table number, because another directory has tables of the same names. Absent after a release
+   * that does not know the field has opened the directory.
+   */
+  readonly checksums?: Readonly<Record<number, number>> | undefined;
   /** The first segment that recovery reads. */
   readonly segment: number;
   /** Sequence number of the first frame in `segment`. */
@@ -78,7 +84,21 @@ export async function readManifest(disk: Disk, names: readonly string[]): Promis
     isOptionalCount(tag) && isOptionalCount(end)
   ) {
     const scrub = parseScrubPosition(result.value.scrub);
-    return { tables, checkpoint, segment, sequence, applied, started, tag, last, size, end, scrub };
+    const checksums = Object(result.value.checksums);
+    return {
+      tables,
+      checksums,
+      checkpoint,
+      segment,
+      sequence,
+      applied,
+      started,
+      tag,
+      last,
+      size,
+      end,
+      scrub,
+    };
   }
   throw new CorruptionError({
     file: MANIFEST,
@@ -86,6 +106,32 @@ export async function readManifest(disk: Disk, names: readonly string[]): Promis
     expected: "tables, segment, sequence, applied and started",
     found: JSON.stringify(result.value),
   });
+}
+
+/** The fields of a manifest that name the tables of these levels. */
+export function namingTables(levels: readonly (readonly Table[])[]): Pick<Manifest, "tables" | "checksums"> {
+  return {
+    tables: levels.map((tables) => tables.map(({ number }) => number)),
+    checksums: Object.fromEntries(levels.flat().map(({ number, checksum }) => [number, checksum])),
+  };
+}
+
+/**
+ * Reports the tables that are intact, but are not the ones that the manifest names. The damage names the manifest,
+ * because a damaged table would be repaired from its intact blocks, which here may be the wrong data.
+ */
+export function findForeignTables(
+  { checksums = {} }: Manifest,
+  tables: readonly Pick<Table, "number" | "name" | "checksum">[],
+): Damage[] {
+  return tables.filter(({ number, checksum }) => (checksums[number] ?? checksum) !== checksum).map((
+    table,
+  ) => ({
+    file: MANIFEST,
+    offset: 0,
+    expected: `the ${table.name} that it names`,
+    found: "another one, so one of the two files comes from another directory",
+  }));
 }
 
 /** Replaces the manifest durably. */

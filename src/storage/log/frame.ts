@@ -211,6 +211,22 @@ export class FrameReader {
     return count >= 2;
   }
 
+  /**
+   * Whether two frames of a log with another tag begin at `offset`, and show that the frame `sequence` was synced.
+   * The old frames of a recycled segment never show that, because the log has gone on after them. One frame is not
+   * enough, because a crash may have cut it short, and the next start has then used its sequence number again.
+   */
+  beginsWithForeignFrames(offset: number, sequence: number): boolean {
+    const view = this.#view;
+    if (offset + FRAME_HEADER_BYTES > view.byteLength) return false;
+    const segment = view.getUint32(offset + 8);
+    const second = offset + view.getUint32(offset + 4);
+    if (segment === this.#marks.segment || second + FRAME_HEADER_BYTES > view.byteLength) return false;
+    const isSuccessor = view.getUint32(second + 8) === segment &&
+      getUint64(view, second + 16) === getUint64(view, offset + 16) + 1;
+    return isSuccessor && getUint64(view, second + 24) >= sequence;
+  }
+
   /** Describes why there is no valid frame with this sequence number at `offset`, for the operator. */
   describe(offset: number, sequence: number): { readonly expected: string; readonly found: string } {
     const view = this.#view;

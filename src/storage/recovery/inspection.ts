@@ -51,6 +51,7 @@ export interface TableSummary {
   /** Size of the file. */
   readonly bytes: number;
   readonly footer: Footer;
+  readonly checksum: number;
 }
 
 /** Opens a table without a shared cache. Throws `CorruptionError`. */
@@ -72,7 +73,7 @@ export async function checkTable(
 ): Promise<TableSummary> {
   const table = await openTable(disk, number, names);
   try {
-    const { name, bytes, footer } = table;
+    const { name, bytes, footer, checksum } = table;
     const damage = (offset: number, expected: string, found: string): CorruptionError =>
       new CorruptionError({ file: name, offset, expected, found });
     let count = 0;
@@ -99,7 +100,7 @@ export async function checkTable(
         `${count} entries, or a different last key`,
       );
     }
-    return { number, name, bytes, footer };
+    return { number, name, bytes, footer, checksum };
   } finally {
     table.close();
   }

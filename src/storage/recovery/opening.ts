@@ -20,12 +20,14 @@ import { checkpointName, checkpointNumbers } from "./checkpoint.ts";
 import { Entries } from "../entries.ts";
 import { DirectoryError } from "../identity.ts";
 import { Levels } from "../levels/levels.ts";
-import { type Manifest, readManifest, writeManifest } from "../manifest.ts";
+import { type Manifest, namingTables, readManifest, writeManifest } from "../manifest.ts";
 import { type Mended, openMended } from "./mending.ts";
 import { recover, type Recovered } from "./recovery.ts";
 import { Table } from "../table/table.ts";
 import { tableName, tableNumbers } from "../table/table_writer.ts";
-import { removeIfThere } from "../transfer.ts";
+import { readAll, removeIfThere } from "../transfer.ts";
+import { FILE_HEADER_BYTES } from "../file_header.ts";
+import { FRAME_HEADER_BYTES, getUint64 } from "../log/frame.ts";
 import { logName, logNumbers, segmentBytesMin, SPARE, Wal } from "../log/wal.ts";
 import { isUnfinishedFile } from "../unfinished.ts";
 
@@ -78,7 +80,6 @@ export async function openDirectory(options: OpeningOptions): Promise<Opened> {
   const { disk, segmentBytes, derive, log, entropy } = options;
   const entries = new Entries(options);
   const spill = new Spill(entries, options, tableNumbers(await disk.list()));
-  await removeUnnamedTables(disk);
   let isNamed = false;
   try {
     const recovered = await recover({
@@ -89,6 +90,9 @@ export async function openDirectory(options: OpeningOptions): Promise<Opened> {
       onFull: (applied) => spill.write(applied),
       openTables: (_, numbers) => openTables(entries, numbers, options, spill),
     });
+    // Remove the tables that a crash has left only now that the manifest is known to fit the other files. If it came
+    // from another directory, these tables would be the replica's data.
+    await removeUnnamedTables(disk, (table) => !spill.isNew(table));
     // Write the entries for lost keys only now, after the replay. Why: the log may have older values for the
     // keys that are written here.
     if (recovered.damages.length > 0) replaceLost(entries, recovered, options);
@@ -100,7 +104,7 @@ export async function openDirectory(options: OpeningOptions): Promise<Opened> {
     const { sequence, nextSegment: segment, segments, manifest: before } = recovered;
     const freeSegments = [...await removeLeftovers(disk, recovered)];
     const manifest: Manifest = {
-      tables: entries.levels.levels.map((tables) => tables.map(({ number }) => number)),
+      ...namingTables(entries.levels.levels),
       segment,
       sequence,
       applied: sequence - 1,
@@ -119,7 +123,7 @@ export async function openDirectory(options: OpeningOptions): Promise<Opened> {
     for (const table of entries.levels.all) table.close();
     // New tables are removed only before `writeManifest` is called. Why: after that call, the manifest on
     // disk may name these tables.
-    if (!isNamed) await removeUnnamedTables(disk);
+    if (!isNamed) await removeUnnamedTables(disk, (table) => spill.isNew(table));
     throw error instanceof DiskFullError ? spill.noRoom() : error;
   }
 }
@@ -143,9 +147,9 @@ async function openTables(
       entries.levels = new Levels(mended.levels);
       return mended;
     } catch (error) {
-      if (!(error instanceof DiskFullError) || !await removeFreeSegment(disk)) throw error;
+      if (!(error instanceof DiskFullError) || !await spill.makeRoom()) throw error;
       mark("opening: free segment removed to mend a table");
-      await removeUnnamedTables(disk);
+      await removeUnnamedTables(disk, (table) => spill.isNew(table));
     }
   }
 }
@@ -179,12 +183,25 @@ class Spill {
   readonly #options: OpeningOptions;
   /** The size of the most recently frozen memtable. */
   #last = { bytes: 0, count: 0 };
+  readonly #firstTable: number;
   nextTable: number;
 
   constructor(entries: Entries, options: OpeningOptions, numbers: readonly number[]) {
     this.#entries = entries;
     this.#options = options;
-    this.nextTable = Math.max(0, ...numbers) + 1;
+    this.#firstTable = Math.max(0, ...numbers) + 1;
+    this.nextTable = this.#firstTable;
+  }
+
+  /** Whether this start has written the table. */
+  isNew(table: number): boolean {
+    return table >= this.#firstTable;
+  }
+
+  /** Removes the tables that a crash has left, or else a free segment. Returns false if there is neither. */
+  async makeRoom(): Promise<boolean> {
+    const { disk } = this.#options;
+    return await removeUnnamedTables(disk, (table) => !this.isNew(table)) || await removeFreeSegment(disk);
   }
 
   /**
@@ -203,7 +220,7 @@ class Spill {
         return entries.thaw(entries.levels.with(change!));
       } catch (error) {
         if (!(error instanceof DiskFullError)) throw error;
-        if (await removeFreeSegment(disk)) {
+        if (await this.makeRoom()) {
           mark("opening: free segment removed to make room");
           continue;
         }
@@ -276,19 +293,20 @@ async function setAsideUnnamed(
   }
 }
 
-/** Removes tables that the manifest does not name, for example after a crash. */
-async function removeUnnamedTables(disk: Disk): Promise<void> {
+/** Removes the tables that `isMeant` selects, unless the manifest names them. Returns whether it has removed any. */
+async function removeUnnamedTables(disk: Disk, isMeant: (table: number) => boolean): Promise<boolean> {
   const names = await disk.list();
   const manifest = await readManifest(disk, names);
   // Remove nothing if there is no manifest, because the tables may be all that is left of the data. `recover`
   // rejects such a directory.
-  if (manifest === undefined) return;
+  if (manifest === undefined) return false;
   const named = manifest.tables.flat();
-  for (const table of tableNumbers(names)) {
-    if (named.includes(table)) continue;
+  const unnamed = tableNumbers(names).filter((table) => isMeant(table) && !named.includes(table));
+  for (const table of unnamed) {
     mark("opening: unnamed table removed");
     await disk.remove(tableName(table));
   }
+  return unnamed.length > 0;
 }
 
 /** Removes a segment whose writes are all in tables. Returns false if there is no such segment. */
@@ -303,7 +321,10 @@ async function removeFreeSegment(disk: Disk): Promise<boolean> {
  * Removes unfinished and obsolete files, for example after a crash. Returns the segments that can be used
  * again.
  */
-async function removeLeftovers(disk: Disk, { segments, manifest }: Recovered): Promise<readonly number[]> {
+async function removeLeftovers(
+  disk: Disk,
+  { segments, manifest, sequence }: Recovered,
+): Promise<readonly number[]> {
   const names = await disk.list();
   const leftovers = names.filter((name) => name === SPARE || isUnfinishedFile(name));
   for (const other of checkpointNumbers(names)) {
@@ -311,5 +332,21 @@ async function removeLeftovers(disk: Disk, { segments, manifest }: Recovered): P
   }
   if (leftovers.length > 0) mark("opening: files of a crash removed");
   for (const name of leftovers) await removeIfThere(disk, name);
-  return logNumbers(names).filter((segment) => !segments.includes(segment));
+  const free: number[] = [];
+  for (const segment of logNumbers(names).filter((each) => !segments.includes(each))) {
+    // Remove a segment with later frames, which is left if an older copy is unpacked over a directory. If it were
+    // recycled, a recovery could take it for a file from another directory.
+    const isLater = segment > (manifest?.last ?? 0) && await firstSequenceIn(disk, segment) >= sequence;
+    if (isLater) await disk.remove(logName(segment));
+    else free.push(segment);
+  }
+  return free;
+}
+
+/** The sequence number in the first frame header of a segment, whether or not that frame is valid. */
+async function firstSequenceIn(disk: Disk, segment: number): Promise<number> {
+  const file = await disk.open(logName(segment));
+  const bytes = new Uint8Array(FILE_HEADER_BYTES + FRAME_HEADER_BYTES);
+  bytes.set(await readAll(file, bytes.length).finally(() => file.close()));
+  return getUint64(new DataView(bytes.buffer), FILE_HEADER_BYTES + 16);
 }

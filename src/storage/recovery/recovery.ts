@@ -13,7 +13,7 @@ import { CorruptionError, missingFile } from "../corruption.ts";
 import type { Entries } from "../entries.ts";
 import { checkFileHeader, FILE_HEADER_BYTES } from "../file_header.ts";
 import { FrameReader } from "../log/frame.ts";
-import { MANIFEST, type Manifest, readManifest } from "../manifest.ts";
+import { findForeignTables, MANIFEST, type Manifest, readManifest } from "../manifest.ts";
 import { Levels } from "../levels/levels.ts";
 import type { Mended } from "./mending.ts";
 import { tableName, tableNumbers } from "../table/table_writer.ts";
@@ -71,6 +71,8 @@ export async function recover(
   const missingTable = manifest.tables.flat().find((number) => !names.includes(tableName(number)));
   if (missingTable !== undefined) throw missingFile(tableName(missingTable));
   const { lost, damages } = await openTables(entries, manifest.tables);
+  const [foreign] = findForeignTables(manifest, entries.levels.all);
+  if (foreign !== undefined) throw new CorruptionError(foreign);
   const { checkpoint } = manifest;
   if (checkpoint !== undefined) {
     mark("recovery: data of format 1 read");
@@ -275,6 +277,18 @@ class Replay {
     if (this.sequence <= syncedUntil) {
       mark("recovery: corruption before the end of the log");
       throw new CorruptionError({ file: place.name, offset, expected, found });
+    }
+    // Only a segment that the manifest names must be part of its log. A later one may be left from the directory over
+    // which a copy was unpacked.
+    const unread = end === FILE_HEADER_BYTES ? last : next;
+    const isNamed = unread !== undefined && unread.number <= (this.#manifest.last ?? 0);
+    if (isNamed && unread.reader.beginsWithForeignFrames(FILE_HEADER_BYTES, this.sequence)) {
+      throw new CorruptionError({
+        file: unread.name,
+        offset: FILE_HEADER_BYTES,
+        expected: "the log that the manifest names",
+        found: "another one, so this file or the manifest comes from another directory",
+      });
     }
     if (!isCut && frameCount === 0) return;
     mark("recovery: torn write dropped");

@@ -30,6 +30,11 @@ export interface Footer {
   readonly last: ByteString;
   readonly index: BlockHandle;
   readonly filter: BlockHandle;
+  /**
+   * The CRC-32 of the checksums of all other blocks, or 0 in a table of an earlier release. It makes the footer's own
+   * checksum differ between tables that differ only in their values.
+   */
+  readonly blocksChecksum: number;
 }
 
 const FIXED_BYTES = 72;
@@ -57,6 +62,7 @@ export function encodeFooter(table: number, footer: Footer): Uint8Array {
     view.setUint32(at, number);
     at += 4;
   }
+  view.setUint32(at, footer.blocksChecksum);
   at += 4;
   bytes.set(bytesOf(first), at);
   bytes.set(bytesOf(last), at + first.length);
@@ -93,5 +99,6 @@ export function decodeFooter(bytes: Uint8Array): Footer {
     last: byteString(bytes.subarray(middle, middle + view.getUint32(at + 16))),
     index: { offset: indexOffset!, length: view.getUint32(at) },
     filter: { offset: filterOffset!, length: view.getUint32(at + 4) },
+    blocksChecksum: view.getUint32(at + 20),
   };
 }
