@@ -36,7 +36,7 @@ export const OPERATOR_BUGS = {
   ),
   /** A flag that accepts a loss acts at every start. */
   consent_repeated: without(
-    { file: "start/consent.ts", find: "stored?.consents?.includes(flag)", put: "flag === null" },
+    { file: "start/consent.ts", find: "earlier.includes(flag)", put: "flag === null" },
     "--rebuild that stays",
   ),
   /** A restored directory keeps its epoch. */

@@ -55,6 +55,7 @@ export class OpenStore {
         derive: leaves,
         log,
         isRestored: options.isRestored,
+        consents: options.start?.stored.consents,
       });
       const savedHistories = await readHistories(disk, log);
       const engine = await Engine.open({

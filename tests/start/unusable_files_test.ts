@@ -246,24 +246,26 @@ Deno.test("A record that cannot be used stops no replica that has no secret to l
   await ground.check(start(), { [RECORD]: all("starts open") });
 });
 
-Deno.test("A spent --rebuild acts again for damage and a failing disk, but not for denied access", async () => {
+Deno.test("A spent --rebuild never acts again, and a new one acts for damage and a failing disk", async () => {
   using ground = await Ground.with(writeCluster);
   const { name: table } = [...Deno.readDirSync(join(ground.original, "data/r1"))]
     .find(({ name }) => name.startsWith("table-"))!;
-  const rebuild = start({ isRebuilt: true, acceptLoss: ["main", "orders"] });
-  const needed: Row = ["rebuilds", "rebuilds", "exit 64", "rebuilds", "rebuilds"];
-  await ground.check(rebuild, {
-    [CONFIGURATION]: needed,
-    "data/r1/manifest": needed,
-    [`data/r1/${table}`]: needed,
+  // Opening the store then reports the damage.
+  await ground.check(start({ isRebuilt: true }), {
+    "data/r1/manifest": all("starts"),
+    [`data/r1/${table}`]: all("starts"),
   });
   await ground.check(start({ isRebuilt: true }), {
     "data/r1/identity": ["starts", "starts", "exit 64", "starts", "starts"],
     "data/r1": ["starts anew", "rebuilds", "exit 64", "exit 5", "exit 5"],
   });
-  for (const name of [CONFIGURATION, "data/r1/manifest"]) {
-    assertEquals(await ground.outcome(rebuild, name, "EMFILE"), "exit 5", name);
-  }
+  await start()(ground.original);
+  const rebuild = start({ isRebuilt: true, acceptLoss: ["main", "orders"] });
+  await ground.check(rebuild, {
+    [CONFIGURATION]: ["rebuilds", "rebuilds", "exit 64", "rebuilds", "rebuilds"],
+    "data/r1/manifest": all("rebuilds"),
+  });
+  assertEquals(await ground.outcome(rebuild, CONFIGURATION, "EMFILE"), "exit 5");
 });
 
 Deno.test("Without its configuration, --rebuild still protects a keyspace that a command has created", async () => {
