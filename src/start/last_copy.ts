@@ -3,8 +3,9 @@ import { isWithout } from "../config/agreed.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import { type Keyspace, keyspacesOf } from "../placement/keyspace.ts";
 import { hasData, keyspacesIn } from "../placement/key_kinds.ts";
-import { KEYS_KEY } from "../placement/store_keys.ts";
-import type { Disk } from "../ports.ts";
+import { dataRange, keyOfDataKey, KEYS_KEY } from "../placement/store_keys.ts";
+import { entriesOf } from "../placement/store_pages.ts";
+import type { Disk, StoreReader } from "../ports.ts";
 import { keepingAdvice } from "../protocol/only_copies.ts";
 import { giveUpLastCopy } from "../protocol/remedy.ts";
 import type { Status } from "../protocol/status.ts";
@@ -50,8 +51,11 @@ export async function lastCopyProblem(
     .filter(({ identity = config.agreement?.identity }) =>
       identity === (config.agreement?.identity ?? identity)
     );
-  const bare = [...keyspacesOf(config).values()]
-    .filter((keyspace) => !acceptLoss.includes(keyspace.name) && !isCovered(keyspace, id, statuses));
+  const checked = [...keyspacesOf(config).values()].filter(({ name }) => !acceptLoss.includes(name));
+  const bare = checked.filter((keyspace) => !isCovered(keyspace, id, statuses));
+  // Protect keys that have moved away too. A replica deletes them as soon as their new replicas are known to have
+  // them, so the ones that are left may be nowhere else, even if those replicas are up.
+  const surplus = await withSurplus(site, checked.filter((keyspace) => !bare.includes(keyspace)), id);
   // Protect dropped keyspaces too. A rebuilt replica does not fetch them, so rebuilding one replica after the other
   // would lose all their copies.
   const dropped = Object.keys(config.dropped ?? {}).filter((name) =>
@@ -64,7 +68,7 @@ export async function lastCopyProblem(
       !acceptLoss.includes(name) && !config.keyspaces.has(name) && !Object.hasOwn(config.dropped ?? {}, name)
     );
   const unsafe = [...bare.map(({ name }) => name), ...dropped, ...unlisted];
-  const names = unsafe.length === 0 ? [] : await withData(site, unsafe);
+  const names = [...unsafe.length === 0 ? [] : await withData(site, unsafe), ...surplus];
   if (names.length === 0) return undefined;
   if (id !== starting) return await foreignProblem(site, { cluster: found.cluster, id: starting });
   const needed = peers.map((peer) => peer.id).filter((peer) =>
@@ -86,7 +90,7 @@ export async function lastCopyProblem(
   const moving = bare.some(({ name, config }) => names.includes(name) && config.former !== undefined)
     ? `These keys are moving; if ${id} can still start, start it without --rebuild, and let the move end. `
     : "";
-  return { message: refusal(names, { needed, dropped, acceptLoss }, moving + keeping), remedy };
+  return { message: refusal(names, { needed, dropped, surplus, acceptLoss }, moving + keeping), remedy };
 }
 
 /**
@@ -95,14 +99,26 @@ export async function lastCopyProblem(
  */
 function refusal(
   keyspaces: readonly string[],
-  { needed, dropped, acceptLoss }: Record<"needed" | "dropped" | "acceptLoss", readonly string[]>,
+  { needed, dropped, surplus, acceptLoss }: Record<
+    "needed" | "dropped" | "surplus" | "acceptLoss",
+    readonly string[]
+  >,
   keeping: string,
 ): string {
   const names = keyspaces.join(", ");
-  const isDropped = keyspaces.every((name) => dropped.includes(name));
-  const why = isDropped
-    ? `${names} is dropped, and is not copied from the others; to keep its keys, first create it again`
+  const placed = keyspaces.filter((name) => !surplus.includes(name));
+  const isDropped = placed.every((name) => dropped.includes(name));
+  const placedText = isDropped
+    ? `${
+      placed.join(", ")
+    } is dropped, and is not copied from the others; to keep its keys, first create it again`
     : missingCopiesText(needed);
+  const surplusText =
+    `keys of ${surplus.join(", ")} have moved to other replicas, which may not have them yet; ` +
+    "a start without --rebuild hands them over";
+  const why = [...placed.length > 0 ? [placedText] : [], ...surplus.length > 0 ? [surplusText] : []].join(
+    ". Also, ",
+  );
   // Name all keyspaces in one flag, because a second `--accept-loss` is refused.
   const how = acceptLoss.length === 0 ? "add" : "replace the flag with";
   return `--rebuild would give up what may be the last copy of keys of ${names}, and has changed nothing: ` +
@@ -159,6 +175,25 @@ export async function withData({ disk }: Site, keyspaces: readonly string[]): Pr
   }
 }
 
+/** The keyspaces of which the directory has keys that belong only to other replicas; none if it cannot be read. */
+async function withSurplus(site: Site, keyspaces: readonly Keyspace[], id: string): Promise<string[]> {
+  const partial = keyspaces.filter((keyspace) =>
+    keyspace.foreignCellsOf(id).length > 0 && !keyspace.formerReplicas.includes(id)
+  );
+  if (partial.length === 0 || !(await namesAt(site))?.includes(MANIFEST)) return [];
+  const find = (store: StoreReader): string[] =>
+    partial.filter((keyspace) => hasSurplus(store, keyspace, id)).map(({ name }) => name);
+  return await inStore(site.disk, find).catch((cause) => requireLost(site, cause) ?? []);
+}
+
+function hasSurplus(store: StoreReader, keyspace: Keyspace, id: string): boolean {
+  if (!keyspace.isHeldBy(id)) return hasData(store, keyspace.name);
+  for (const { key } of entriesOf(store, dataRange(keyspace.name))) {
+    if (!keyspace.isStoredBy(id, keyOfDataKey(key))) return true;
+  }
+  return false;
+}
+
 /** The keyspaces that the store has recorded; none if it is missing or lost. Throws `UnreadableError`. */
 export async function keyspacesInStore(site: Site): Promise<string[]> {
   if (!(await namesAt(site))?.includes(MANIFEST)) return [];
@@ -170,7 +205,7 @@ export async function keyspacesInStore(site: Site): Promise<string[]> {
  * Whether the directory's identity file and its store can be read. Throws `UnreadableError` if a read fails for a
  * reason that says nothing about the files, such as denied access.
  */
-export async function isIntact(site: Site): Promise<boolean> {
+async function isIntact(site: Site): Promise<boolean> {
   if (await ownerAt(site) === undefined) return false;
   return await inStore(site.disk, () => true).catch((cause) => requireLost(site, cause) ?? false);
 }

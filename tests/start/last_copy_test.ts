@@ -4,8 +4,13 @@ import { join } from "@std/path";
 import { lastCopyProblem } from "../../src/start/last_copy.ts";
 import { parseClusterConfig } from "../../src/config/cluster.ts";
 import { CONFIGURATION_FILE, encodeStored } from "../../src/replica/configuration/stored.ts";
+import { IDENTITY_FILES } from "../../src/storage/identity.ts";
 import { MANIFEST } from "../../src/storage/manifest.ts";
 import { siteAt } from "../../src/start/site.ts";
+import { type ByteString, encodeText } from "../../src/base/bytes.ts";
+import { keyspacesOf } from "../../src/placement/keyspace.ts";
+import { dataKey } from "../../src/placement/store_keys.ts";
+import { StoredDirectory } from "../cli/replica/stored_directory.ts";
 
 function contentOf(id: string): Record<string, unknown> {
   return {
@@ -63,3 +68,31 @@ for (const mode of ["strong", "eventual"]) {
     }
   });
 }
+
+Deno.test("--rebuild protects a strong keyspace that has moved away, but is still in the directory", async () => {
+  const listeners = [1, 2].map(() => Deno.listen({ hostname: "127.0.0.1", port: 0 }));
+  const replica = [1, 2].map((n) => ({ id: `r${n}`, address: `127.0.0.1:${listeners[n - 1]!.addr.port}` }));
+  for (const listener of listeners) listener.close();
+  const keyspace = { main: { mode: "strong", keys: "text", replication: 1 } };
+  const content = { cluster: "lab", replica, keyspace };
+  const config = parseClusterConfig(content);
+  assert(config.ok);
+  const main = keyspacesOf(config.value).get("main")!;
+  const key = "k" as ByteString;
+  const id = main.isStoredBy("r1", key) ? "r2" : "r1";
+  const problemWith = async (name: string): Promise<string> => {
+    const writes = [{ key: dataKey(name, key), value: encodeText("v") }];
+    await using stored = await StoredDirectory.write([writes], (_key, _old, value) => value);
+    const vote = { chosen: { number: 4, value: { content } } };
+    await Deno.writeFile(stored.file(CONFIGURATION_FILE), encodeStored({ vote, file: content }));
+    for (const file of IDENTITY_FILES) await Deno.remove(stored.file(file));
+    const start = { config: config.value, id, site: siteAt(stored.path) };
+    assertEquals(await lastCopyProblem(start, ["main"]), undefined);
+    return (await lastCopyProblem(start, []))?.message ?? "none";
+  };
+  assertStringIncludes(
+    await problemWith("main"),
+    "last copy of keys of main, and has changed nothing: keys of main have moved",
+  );
+  assertEquals(await problemWith("other"), "none");
+});
