@@ -38,6 +38,7 @@ const IMPORTS: ImportTable = {
   "replica/runner.ts": ["storage"],
   "replica/configuration_file.ts": ["storage"],
   "replica/history_file.ts": ["storage"],
+  "replica/birth_file.ts": ["storage", "replica/directory"],
   "replica/core": [],
   "replica/expiry": ["replica/core"],
   "replica/merkle": ["replica/expiry"],

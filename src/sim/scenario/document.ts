@@ -202,6 +202,7 @@ const DISK: Shape<DiskProfile> = {
     wanderMs: DURATION,
     shortWritesPerMille: PER_MILLE,
     pieceBytes: PIECE_BYTES,
+    birthTimes: FLAG,
   },
   defaults: {
     syncFirstMs: 1,
@@ -209,6 +210,7 @@ const DISK: Shape<DiskProfile> = {
     wanderMs: undefined,
     shortWritesPerMille: 0,
     pieceBytes: undefined,
+    birthTimes: undefined,
   },
 };
 

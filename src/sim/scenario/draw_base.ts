@@ -272,7 +272,8 @@ export function drawClocks(random: Random, names: readonly string[], skewMsMax: 
 }
 
 export function drawDisk(random: Random): DiskProfile {
-  return { syncFirstMs: 1, syncLastMs: 3, shortWritesPerMille: random.pick([0, 0, 100]) };
+  const traits = random.pick([{}, { birthTimes: true }, { birthTimes: true, shortWritesPerMille: 100 }]);
+  return { syncFirstMs: 1, syncLastMs: 3, shortWritesPerMille: 0, ...traits };
 }
 
 export function drawClients(

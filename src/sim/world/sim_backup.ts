@@ -1,10 +1,9 @@
 /** A copy of the data directory of a simulated replica. @module */
-import { decodeText } from "../../base/bytes.ts";
 import type { Start } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import { decodeStamp, LINEAGE_KEY, STAMP_CEILING_KEY } from "../../placement/store_keys.ts";
+import { decodeStamp, STAMP_CEILING_KEY } from "../../placement/store_keys.ts";
 import type { Disk, StoreReader } from "../../ports.ts";
-import type { LineageRecord } from "../../replica/directory/lineage.ts";
+import { lineageIn } from "../../replica/directory/lineage.ts";
 import { writeAll } from "../../storage/transfer.ts";
 import type { SimDisk } from "./sim_disk.ts";
 
@@ -42,9 +41,4 @@ export class SimBackup {
     }
     await disk.syncDirectory();
   }
-}
-
-function lineageIn(store: StoreReader): LineageRecord | undefined {
-  const bytes = store.get(LINEAGE_KEY);
-  return bytes && JSON.parse(decodeText(bytes));
 }

@@ -214,6 +214,7 @@ export class SimDirectory {
       onPiece: this.#options.onPiece,
       onRetry: () => this.#world.breakInvariant(this.#id, "a failed sync is not repeated"),
       pieceBytes: this.#options.profile.pieceBytes,
+      nowMs: this.#options.profile.birthTimes ? () => queue.nowMs : undefined,
       onRead: (bytes) => this.#options.reads.onRead(bytes),
       onWrite: (bytes) => this.#world.activity.onWritten(this.#id, bytes),
     });
