@@ -205,7 +205,7 @@ developerTest(
     assertEquals(await asRoot('ls "$1"', join(me.state, "quartet/ports")), "");
     await me.run("shop", `${UNCHECKED} ${LOCAL} -d --insecure`);
     assertEquals(await answer(8411, ""), "200");
-    await me.assertValue("shop", "by-port");
+    assertMatch(await me.run("shop", `${UNCHECKED} ${CLIENT} get card`), /^by-port\n/);
   },
 );
 
