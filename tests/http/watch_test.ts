@@ -153,7 +153,7 @@ Deno.test("A stream is sent part by part until the server stops, and leaves conn
 Deno.test("Streams that send the same long value hold it once, so none is closed for lack of memory", async () => {
   const value = "é\u2028".repeat(20_000);
   const isOpen = Promise.withResolvers<void>();
-  await using echo = await streaming(async function* () {
+  await using echo = await streaming(async function* (): AsyncGenerator<JsonParts> {
     await isOpen.promise;
     yield ["data: ", share(value), "\n\n"];
   }, { heldBytesMax: 300_000 });
