@@ -45,12 +45,13 @@ export function laterEdits(values: readonly Edit[], edits: readonly Edit[]): Edi
 }
 
 /**
- * The edits of settings and options. Edits of members, keyspaces and placement are left out: an outdated file that is
- * copied to the replicas late would count as a later edit, and could then delete data.
+ * The edits of settings and options. Edits of members, keyspaces, placement and `tls` are left out: an outdated file
+ * that is copied to the replicas late would count as a later edit, and could then delete data or end the encryption.
  */
 function optionEdits(edits: readonly Edit[]): Edit[] {
   const placing = placingEdits(edits);
-  return edits.filter((edit) => edit.path[0] !== "replica" && !placing.includes(edit));
+  const isTls = ({ path }: Edit): boolean => path.join() === "settings,tls";
+  return edits.filter((edit) => edit.path[0] !== "replica" && !placing.includes(edit) && !isTls(edit));
 }
 
 function editAt(edits: readonly Edit[], { path }: Edit): Edit | undefined {

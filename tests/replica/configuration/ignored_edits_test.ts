@@ -101,6 +101,16 @@ Deno.test("An edit does not bring back members that a command has removed", () =
   assertOnce(restartWith(stage, table({ memberCount: 4 })), /replica r4\) is ignored/);
 });
 
+Deno.test("Neither an outdated file nor a default that is written out weakens the TLS that a command has set", () => {
+  const tls = (mode: string): ClusterTable => table({ settings: { tls: mode } });
+  for (const mode of ["preferred", "off"]) {
+    const { stage } = withFileOnDisk();
+    agree(stage, tls("preferred"), tls("required"));
+    restartWith(stage, tls(mode));
+    assertEquals(stage.config.settings.tls, "required", mode);
+  }
+});
+
 Deno.test("Beside a replica of 0.15.0, an edit that repeats a command is ignored, as it is there", () => {
   const { stage } = withFileOnDisk();
   agree(stage, rate(7), rate(9));
