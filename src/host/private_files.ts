@@ -1,8 +1,9 @@
 /** Writes to the directories that `config/file/state_directory.ts` finds. @module */
-import { join } from "@std/path";
+import { dirname, join } from "@std/path";
 import { attempt } from "../base/attempt.ts";
 import {
   isPrivateDirectory,
+  ownUid,
   stateDirectory,
   temporaryStateDirectory,
 } from "../config/file/state_directory.ts";
@@ -11,7 +12,15 @@ import { retryIfBusySync } from "./busy_file.ts";
 /** Creates a folder in the account's state directory, and returns its real path; undefined if it cannot be written. */
 export function makeStateFolder(name: string): string | undefined {
   const root = stateDirectory();
-  return root && makeFolder(root, name);
+  // Create nothing in another account's home, which `sudo -E` passes on. Its owner would be locked out of it.
+  return root === undefined || isInForeignHome(root) ? undefined : makeFolder(root, name);
+}
+
+/** Whether the path, or else its nearest existing parent, belongs to neither this account nor root. */
+function isInForeignHome(path: string): boolean {
+  const found = attempt(() => Deno.statSync(path));
+  if (found === undefined) return dirname(path) !== path && isInForeignHome(dirname(path));
+  return Deno.build.os !== "windows" && found.uid !== 0 && found.uid !== ownUid();
 }
 
 /** Creates a folder for tokens or secrets, and returns its real path. Throws an error with a message for the user. */

@@ -180,7 +180,7 @@ function runningFile(dataDirectory: string): RunningFile | undefined {
 }
 
 /** Whether the path exists and belongs to another account. Always false on Windows, which reports no owner. */
-function isForeign(path: string): boolean {
+export function isForeign(path: string): boolean {
   const owner = attempt(() => Deno.lstatSync(path).uid) ?? undefined;
   return Deno.build.os !== "windows" && owner !== undefined && owner !== Deno.uid();
 }

@@ -11,7 +11,8 @@ import { type HostAndPort, placeText } from "../../config/cluster.ts";
 import { parseConfigFile, readConfigFile } from "../../config/file/config_file.ts";
 import { findRecord, isOnLoopback, ownAccount, realFile } from "../../config/file/local_record.ts";
 import { openAddressProblem } from "../../config/file/secret.ts";
-import { reasonOf } from "../../host/disk_error.ts";
+import { isAbsent, reasonOf } from "../../host/disk_error.ts";
+import { isForeign } from "../cluster/own_cluster.ts";
 import { replicasOfFile } from "./by_hand.ts";
 import {
   clusterFilePath,
@@ -22,13 +23,14 @@ import {
   isInUse,
   isNewCluster,
   leftoverText,
+  removeIfUnused,
   removeSupervisorState,
   replicaDirectories,
   startsInsecure,
   SUPERVISOR_LOCK,
 } from "./data_directory.ts";
 import { dataOf, movedData } from "./data_pointer.ts";
-import { makePointer, moveReplicas } from "./move_data.ts";
+import { makePointer, moveReplicas, removeMarkers } from "./move_data.ts";
 import { newestStored } from "./newest_stored.ts";
 import { isListingCostly } from "./os_process.ts";
 import { ownPortsProblem } from "./other_cluster.ts";
@@ -59,11 +61,20 @@ export interface Claim {
  * error that says why. The process must then exit, because only that releases the lock and the ports.
  */
 export async function claim(asked: ClusterSetup, report: (line: string) => void): Promise<Claim> {
-  const { lock, dataDirectory, whyInProject } = await claimData(asked, report);
+  const isNewFolder = isAbsent(asked.dataFolder);
+  const firstLock = await claimDirectory(asked, report);
+  refuse(openProblem(asked));
+  if (isNewCluster(asked)) refuse(roomProblem(asked));
+  // Claim the ports before the data moves, so that a start that is refused for its ports leaves nothing behind.
+  const ports = !isOnLoopback(asked.config) ? undefined : await claimPorts(asked).catch((error) => {
+    attempt(() => Deno.removeSync(join(asked.dataDirectory, SUPERVISOR_LOCK)));
+    firstLock.close();
+    if (isNewFolder) attempt(() => removeIfUnused(asked.dataFolder));
+    throw error;
+  });
+  const { lock, dataDirectory, whyInProject } = await claimData(asked, firstLock, report);
   const given = { ...asked, dataDirectory };
-  refuse(openProblem(given));
-  if (isNewCluster(given)) refuse(roomProblem(given));
-  const ports = isOnLoopback(given.config) ? await claimPorts(given) : undefined;
+  if (ports !== undefined) writeRecord(given, ports.wanted, ports.offset);
   const config = await readConfigFile(given.configFile);
   if (!config.ok) throw new Error(config.failure.join("\n"));
   const setup = { ...given, config: config.value };
@@ -85,19 +96,25 @@ function refuse(...obstacles: (string | undefined)[]): void {
   if (lines.length > 0) throw new Error(lines.join("\n"));
 }
 
-/** Moves the data out of the project if it can, and locks the directory that then has the data. */
+/** Moves the data out of the project if it can, and exchanges `firstLock` for the lock of the data's new directory. */
 async function claimData(
   setup: ClusterSetup,
+  firstLock: Deno.FsFile,
   report: (line: string) => void,
-): Promise<{ lock: Deno.FsFile; dataDirectory: string; whyInProject?: string }> {
+): Promise<{ lock: Deno.FsFile; dataDirectory: string; whyInProject?: string | undefined }> {
   const { dataFolder, keepsDataInPlace, config } = setup;
   const ids = config.members.map(({ id }) => id);
-  let lock = await claimDirectory(setup, report);
+  let lock = firstLock;
   // Read the pointer again under the lock, because another start may just have written it.
   if (movedData(dataFolder) === undefined) {
-    if (keepsDataInPlace) return { lock, dataDirectory: dataFolder };
-    const whyInProject = await makePointer(dataFolder, ids);
-    if (whyInProject !== undefined) return { lock, dataDirectory: dataFolder, whyInProject };
+    const whyInProject = keepsDataInPlace
+      ? undefined
+      : ownerProblem(setup) ?? await makePointer(dataFolder, ids);
+    if (keepsDataInPlace || whyInProject !== undefined) {
+      // Remove the markers that a clone got from git, because they have the names of the replicas' directories.
+      removeMarkers(dataFolder);
+      return { lock, dataDirectory: dataFolder, whyInProject };
+    }
   }
   const dataDirectory = dataOf(dataFolder);
   if (dataDirectory !== setup.dataDirectory) {
@@ -107,6 +124,11 @@ async function claimData(
   const hasMoved = await moveReplicas(dataFolder, ids).catch(({ message }) => refuse(message));
   if (hasMoved) report(`moved the data from ${shortPath(dataFolder)} to ${dataDirectory}`);
   return { lock, dataDirectory };
+}
+
+/** Keeps another account's data out of this account's state directory, where its owner could not reach it. */
+function ownerProblem({ isRootVisiting, dataFolder }: ClusterSetup): string | undefined {
+  return isRootVisiting || isForeign(dataFolder) ? "the project belongs to another account" : undefined;
 }
 
 /**
@@ -173,7 +195,6 @@ async function claimPorts(setup: ClusterSetup): Promise<Reservation & { readonly
   if (reservation.offset !== 0 && !setup.takesOtherPorts) {
     refuse(await ownPortsProblem(setup, file.value.members));
   }
-  writeRecord(setup, wanted, reservation.offset);
   return { ...reservation, wanted };
 }
 

@@ -1,14 +1,12 @@
 /** The part of `clean` that concerns data in the state directory; see `data_pointer.ts`. @module */
-import { dirname, join } from "@std/path";
-import { attempt } from "../../base/attempt.ts";
+import { dirname } from "@std/path";
 import { printable } from "../../base/printable.ts";
-import { stateDirectory } from "../../config/file/state_directory.ts";
 import { retryIfBusy } from "../../host/busy_file.ts";
 import { isAbsent } from "../../host/disk_error.ts";
 import { UsageError } from "../text/arguments.ts";
 import { writeAll } from "../text/output.ts";
 import { clean, type ClusterSetup, isInUse, SUPERVISOR_LOCK } from "./data_directory.ts";
-import { CLUSTERS_FOLDER, lastFolderOf, ownerOf, pointerPath } from "./data_pointer.ts";
+import { allMovedData, lastFolderOf, ownerOf, pathsIn, pointerPath } from "./data_pointer.ts";
 import { removePointer } from "./move_data.ts";
 import { shortPath } from "./program.ts";
 
@@ -45,6 +43,7 @@ export async function cleanOrphans({ isAgreed }: { readonly isAgreed: boolean })
   const orphans = await findOrphans();
   if (orphans.length === 0) return print("no data is left of deleted projects");
   for (const data of orphans) print(`${data} belonged to ${dirname(lastFolderOf(data)!)}`);
+  print("These projects were deleted, were moved, or are on a disk that is not mounted.");
   if (!isAgreed) {
     print("A project that was only moved keeps its data if you first run the verb status in it.");
     if (!Deno.stdin.isTerminal()) {
@@ -63,10 +62,8 @@ export async function cleanOrphans({ isAgreed }: { readonly isAgreed: boolean })
 
 /** The data directories to which their last project no longer points, and which no process uses. */
 async function findOrphans(): Promise<string[]> {
-  const state = stateDirectory();
-  if (state === undefined) return [];
   const orphans = [];
-  for (const data of pathsIn(join(state, CLUSTERS_FOLDER)).map((each) => join(each, "data"))) {
+  for (const data of allMovedData()) {
     if (lastFolderOf(data) === undefined || ownerOf(data) !== undefined) continue;
     const locks = await Promise.all([
       isInUse(data, SUPERVISOR_LOCK),
@@ -75,9 +72,4 @@ async function findOrphans(): Promise<string[]> {
     if (!locks.some(Boolean)) orphans.push(data);
   }
   return orphans;
-}
-
-function pathsIn(directory: string): string[] {
-  const entries = attempt(() => [...Deno.readDirSync(directory)]) ?? [];
-  return entries.map(({ name }) => join(directory, name)).sort();
 }

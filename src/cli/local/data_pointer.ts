@@ -5,11 +5,12 @@
  * PROJECT/data/.quartet/moved_to    the pointer: STATE/clusters/NAME/data
  * PROJECT/data/r1                   a marker: a file, on which earlier releases refuse to start an empty replica
  * STATE/clusters/NAME/project       the way back: PROJECT/data
+ * STATE/clusters/NAME/inode         the inode and birth time of PROJECT/data
  * STATE/clusters/NAME/data/r1       the data directory of r1
  * ```
  *
- * The pointer is no link, because development servers follow links. The way back tells a renamed project, whose former
- * path has no pointer any more, from a copy.
+ * The pointer is no link, because development servers follow links. A folder owns the data if it has the recorded path
+ * or the recorded inode: a rename keeps the inode, a restore keeps the path, and a copy has neither.
  * @module
  */
 import { basename, dirname, join, resolve } from "@std/path";
@@ -17,7 +18,7 @@ import { attempt } from "../../base/attempt.ts";
 import { stateDirectory } from "../../config/file/state_directory.ts";
 import { isAbsent, isMissing, reasonOf } from "../../host/disk_error.ts";
 import { UsageError } from "../text/arguments.ts";
-import { shortPath } from "./program.ts";
+import { shortPath, typedPath } from "./program.ts";
 
 export const CLUSTERS_FOLDER = "clusters";
 
@@ -32,6 +33,32 @@ export function pointerPath(folder: string): string {
 
 export function wayBackPath(data: string): string {
   return join(dirname(data), "project");
+}
+
+export function inodePath(data: string): string {
+  return join(dirname(data), "inode");
+}
+
+/** Identifies a folder across renames. Includes the birth time, because file systems reuse inodes. */
+export function inodeOf(folder: string): string {
+  const { ino, birthtime } = Deno.statSync(folder);
+  return `${ino} ${birthtime?.getTime()}`;
+}
+
+/** The `inodeOf` the folder that has last used this moved data; undefined if none is recorded. */
+export function lastInodeOf(data: string): string | undefined {
+  return attempt(() => Deno.readTextFileSync(inodePath(data)).trim());
+}
+
+/** The paths of all moved data in the account's state directory. */
+export function allMovedData(): string[] {
+  const state = stateDirectory();
+  return state === undefined ? [] : pathsIn(join(state, CLUSTERS_FOLDER)).map((each) => join(each, "data"));
+}
+
+export function pathsIn(directory: string): string[] {
+  const entries = attempt(() => [...Deno.readDirSync(directory)]) ?? [];
+  return entries.map(({ name }) => join(directory, name)).sort();
 }
 
 /** Where the data of a folder has moved; undefined if it has not. Throws `UsageError` if the pointer is unusable. */
@@ -89,10 +116,21 @@ export function pointerProblem(folder: string): string | undefined {
       "or account that has it";
   }
   const owner = ownerOf(data);
-  if (owner === undefined || isSameDirectory(owner, folder)) return undefined;
+  if (owner === undefined) return takeoverProblem(folder, data);
+  if (isSameDirectory(owner, folder)) return undefined;
   return `${
     shortPath(folder)
   } is a copy of ${owner}, and both point to the data in ${data}; use the cluster there`;
+}
+
+/** Refuses a copy although its original is gone from the recorded path, because the original may have been renamed. */
+function takeoverProblem(folder: string, data: string): string | undefined {
+  const inode = lastInodeOf(data);
+  if (inode === undefined || inode === inodeOf(folder)) return undefined;
+  return `${shortPath(folder)} is a copy of ${lastFolderOf(data)}, which was moved or deleted. ` +
+    `If the copy replaces it, as after a move to another disk, remove ${
+      typedPath(inodePath(data))
+    } to take the data over`;
 }
 
 /** Compares inodes too, because a directory that is mounted twice has two real paths. */

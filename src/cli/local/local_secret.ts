@@ -26,7 +26,8 @@ export function updateSecret(directory: string, setup: ClusterSetup): void {
     for (const path of [present, pointer]) ignoreMissing(() => Deno.removeSync(path));
     return;
   }
-  const staysInPlace = isOfTest(realFile(configFile));
+  // Keep a user's secret out of root's state directory, where the user could not read it.
+  const staysInPlace = isOfTest(realFile(configFile)) || setup.isRootVisiting;
   const store = (text: string): void => {
     if (staysInPlace) return replaceFile(inPlace, text, 0o600);
     const path = join(makeSecretFolder("secrets", { isOfTest: false }), randomName());

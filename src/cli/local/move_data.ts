@@ -6,7 +6,7 @@
  * the user.
  * @module
  */
-import { dirname, join } from "@std/path";
+import { basename, dirname, join } from "@std/path";
 import { attempt } from "../../base/attempt.ts";
 import { stateDirectory } from "../../config/file/state_directory.ts";
 import { retryIfBusySync } from "../../host/busy_file.ts";
@@ -14,7 +14,18 @@ import { syncDirectory } from "../../host/deno_disk.ts";
 import { isAbsent, reasonOf } from "../../host/disk_error.ts";
 import { makeStateFolder, randomName, replaceFile } from "../../host/private_files.ts";
 import { clusterFilePath, isInUse, isOfReplica, removeIfUnused, SUPERVISOR_LOCK } from "./data_directory.ts";
-import { CLUSTERS_FOLDER, lastFolderOf, movedData, pointerPath, wayBackPath } from "./data_pointer.ts";
+import {
+  allMovedData,
+  CLUSTERS_FOLDER,
+  inodeOf,
+  inodePath,
+  lastFolderOf,
+  lastInodeOf,
+  movedData,
+  pathsIn,
+  pointerPath,
+  wayBackPath,
+} from "./data_pointer.ts";
 import { formerIds, hasOurIgnoreFile, IGNORE_FILE, writeIgnoreFile } from "./ignore_file.ts";
 import { ignoreMissing } from "./os_process.ts";
 import { shortPath } from "./program.ts";
@@ -28,7 +39,9 @@ const MARKER_START = "quartet has moved the data of this replica to ";
  */
 export async function makePointer(folder: string, ids: readonly string[]): Promise<string | undefined> {
   const clusters = makeStateFolder(CLUSTERS_FOLDER);
-  if (clusters === undefined) return `${stateDirectory() ?? "your home directory"} cannot be written`;
+  if (clusters === undefined) {
+    return `${stateDirectory() ?? "your home directory"} cannot be written, or is in another account's home`;
+  }
   // Leave the data on the project's file system: the home of a container may not last, and that of a lab is slow.
   if (!canRename(folder, clusters)) return `${dirname(clusters)} is on another file system`;
   if (ids.some((id) => isAttached(join(folder, id)))) {
@@ -38,12 +51,32 @@ export async function makePointer(folder: string, ids: readonly string[]): Promi
   Deno.mkdirSync(data, { recursive: true, mode: 0o700 });
   recordOwner(data, folder);
   await syncAll(dirname(data), clusters, dirname(clusters), dirname(dirname(clusters)));
+  await writePointer(folder, data);
+  return undefined;
+}
+
+/**
+ * Writes the pointer again if the folder has only markers left, as after `git clean`. Returns the data; undefined if
+ * this folder has last used none, as in a clone that got its markers from git.
+ */
+export async function restorePointer(folder: string): Promise<string | undefined> {
+  if (!isAbsent(pointerPath(folder))) return undefined;
+  const named = pathsIn(folder).flatMap((path) => markedData(path) ?? []);
+  if (named.length === 0) return undefined;
+  // Also search the state directory, because the markers in a clone name the data of the original.
+  const candidates = [...named, ...allMovedData()].filter((each) => !isAbsent(each));
+  const data = candidates.find((each) => lastInodeOf(each) === inodeOf(folder)) ??
+    candidates.find((each) => lastFolderOf(each) === Deno.realPathSync(folder));
+  if (data !== undefined) await writePointer(folder, data);
+  return data;
+}
+
+async function writePointer(folder: string, data: string): Promise<void> {
   const pointer = pointerPath(folder);
   Deno.mkdirSync(dirname(pointer), { recursive: true });
   Deno.writeTextFileSync(join(dirname(pointer), IGNORE_FILE), "*\n");
   replaceFile(pointer, `${data}\n`, 0o644);
   await syncAll(dirname(pointer), folder);
-  return undefined;
 }
 
 /** Whether the user has put a directory elsewhere, by a link or a mount. */
@@ -69,6 +102,8 @@ function canRename(source: string, target: string): boolean {
 export function recordOwner(data: string, folder: string): void {
   const path = Deno.realPathSync(folder);
   if (lastFolderOf(data) !== path) replaceFile(wayBackPath(data), `${path}\n`, 0o600);
+  const inode = inodeOf(folder);
+  if (lastInodeOf(data) !== inode) replaceFile(inodePath(data), `${inode}\n`, 0o600);
 }
 
 /**
@@ -94,7 +129,8 @@ export async function moveReplicas(folder: string, ids: readonly string[]): Prom
   for (const name of [...directories, ...logs.filter((each) => isAbsent(join(data, each)))]) {
     move(join(folder, name), join(data, name));
   }
-  if (hasOurIgnoreFile(folder)) writeIgnoreFile(folder, ids);
+  // Keep the markers out of git, also in a folder that the user has made, because a clone gets no pointer.
+  if (isAbsent(join(folder, IGNORE_FILE)) || hasOurIgnoreFile(folder)) writeIgnoreFile(folder, ids);
   for (const id of ids.filter((each) => isAbsent(join(folder, each)))) {
     Deno.writeTextFileSync(join(folder, id), `${MARKER_START}${join(data, id)}\n`);
   }
@@ -127,21 +163,26 @@ function move(source: string, target: string): void {
 
 /** Removes the markers and the pointer of a folder, so that its next start makes a new cluster. Removes no data. */
 export function removePointer(folder: string): void {
-  for (const { name, isFile } of [...Deno.readDirSync(folder)]) {
-    const path = join(folder, name);
-    if (isFile && isMarker(path)) Deno.removeSync(path);
-  }
+  removeMarkers(folder);
   ignoreMissing(() => Deno.removeSync(clusterFilePath(folder)));
   Deno.removeSync(dirname(pointerPath(folder)), { recursive: true });
   removeIfUnused(folder);
 }
 
-function isMarker(path: string): boolean {
-  // Check the size first, because the folder may have large files of the user.
-  return attempt(() =>
-    Deno.statSync(path).size < 8192 && Deno.readTextFileSync(path).startsWith(MARKER_START)
-  ) ??
-    false;
+export function removeMarkers(folder: string): void {
+  for (const path of pathsIn(folder)) {
+    if (markedData(path) !== undefined) Deno.removeSync(path);
+  }
+}
+
+/** The moved data that a marker names; undefined for any other file. */
+function markedData(path: string): string | undefined {
+  // Check the name and the size first, because the folder may have many or large files of the user.
+  if (basename(path).includes(".")) return undefined;
+  const found = attempt(() => Deno.lstatSync(path));
+  if (!found?.isFile || found.size >= 8192) return undefined;
+  const text = attempt(() => Deno.readTextFileSync(path));
+  return text?.startsWith(MARKER_START) ? dirname(text.slice(MARKER_START.length).trim()) : undefined;
 }
 
 async function syncAll(...directories: readonly string[]): Promise<void> {

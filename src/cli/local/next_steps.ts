@@ -82,7 +82,7 @@ export function loginLines(config: ClusterConfig, ids: readonly string[]): strin
     if (found === undefined) continue;
     const url = urlOf({ host: found.host, port: http!.port }, config);
     return [
-      `${url}#secret=${found.secret} shows the cluster in a browser, until ${id} stops.`,
+      `${url}#secret=${found.secret} shows the cluster in a browser, until ${id} stops or restarts.`,
       `For ${url}, curl needs -H ${shellWord(`@${found.file}`)}`,
     ];
   }

@@ -46,12 +46,11 @@ export async function portHolderText(
  * account's cluster would refuse this project's programs, but the account's own would let them overwrite its keys.
  */
 export async function ownPortsProblem(
-  { configFile, bareCommand, clusterCommand }: ClusterSetup,
+  { configFile, bareCommand }: ClusterSetup,
   members: readonly Member[],
 ): Promise<string | undefined> {
   const harm = "has the ports of this cluster, and would get the requests of this project's programs";
-  const other =
-    `To run both, give your programs the addresses that this prints: ${clusterCommand} -d --other-ports`;
+  const other = "To run both, add --other-ports, and give your programs the addresses that the start prints.";
   const holder = await findOwnClusterAt(placesOf(members).map(placeText), { except: configFile });
   if (holder !== undefined) {
     return `your cluster in ${startDirectoryOf(holder.file)} ${harm}.\n` +

@@ -100,7 +100,7 @@ developerTest(
     assertStringIncludes(await me.run("copy", `${LOCAL} clean --orphans --yes`), "no data is left");
     await me.run(".", "rm -r store");
     assertMatch(await me.run("copy", `${LOCAL} clean --orphans`, 64), /belonged to .*\/store\/.*add --yes/s);
-    await me.run("copy", `${LOCAL} clean --orphans --yes`);
+    assertStringIncludes(await me.run("copy", `${LOCAL} clean --orphans --yes`), "not mounted");
     assertEquals(
       await me.run(".", `find ${me.state}/quartet/clusters ${me.state}/quartet/tokens -mindepth 1`),
       "",
@@ -130,7 +130,7 @@ developerTest(
     await me.run("shop", `${LOCAL} stop && ${LOCAL} clean r1 r2 && ${LOCAL} clean`);
     assertEquals(
       await me.run("shop", `ls -A data ${me.state}/quartet/clusters | grep -v :`),
-      "\nprices.csv\n",
+      "\n.gitignore\nprices.csv\n",
     );
   },
 );
@@ -165,7 +165,10 @@ developerTest("A second project gets other ports only if it asks, or is a test's
   const refusal = await me.run("blog", `${LOCAL} 1 -d`, 5);
   assertMatch(refusal, /your cluster in .*\/shop has the ports/);
   assertStringIncludes(await me.run("tmp/pytest", `${LOCAL} 1 -d && ${LOCAL} stop`), "127.0.0.1:7421");
-  assertStringIncludes(await me.follow("blog", refusal, "that this prints"), "127.0.0.1:7421");
+  assertEquals(await me.run("blog", `ls -A; ls ${me.state}/quartet/clusters | wc -l`), "1\n");
+  await me.run("clone", `${QUARTET} client init --replicas 1 && ! ${LOCAL} -d`);
+  assertEquals(await me.run("clone", "ls -A"), "cluster.toml\n");
+  assertStringIncludes(await me.run("blog", `${LOCAL} 1 -d --other-ports`), "127.0.0.1:7421");
   await me.run("blog", `${LOCAL} stop && ${LOCAL} -d && ${LOCAL} stop`);
   await me.follow("blog", refusal, "keeps its data");
 
@@ -174,11 +177,71 @@ developerTest("A second project gets other ports only if it asks, or is a test's
   assertStringIncludes(await me.run("shop", `${LOCAL} -d`, 5), "your replica on 127.0.0.1:7411");
 });
 
+developerTest("A command says when its cluster file leads to another project's cluster", async (me) => {
+  for (const [name, variable] of [["open", ""], ["secret", "QUARTET_SECRET=0123456789abcdef0123"]]) {
+    await me.run(`${name}-clone`, `${QUARTET} client init --replicas 1`);
+    await me.run(name!, `cp ../${name}-clone/cluster.toml . && ${variable} ${LOCAL} -d`);
+    const put = `${variable} ${CLIENT} put card 1`;
+    assertMatch(await me.run(name!, put), /^ok /);
+    assertStringIncludes(await me.run(`${name}-clone`, put), `/${name}/cluster.toml`);
+    await me.run(name!, `${variable} ${LOCAL} stop`);
+  }
+});
+
+developerTest(
+  "A copy neither takes nor removes the data of a renamed project, unless told to",
+  async (me) => {
+    await me.run("shop", `${LOCAL} 1 -d && ${CLIENT} put card kept && ${LOCAL} stop`);
+    await me.run(".", "cp -a shop copy && cp -a shop restored && mv shop store");
+    assertStringIncludes(await me.run("copy", `${LOCAL} clean`), "and no data");
+    await me.run("restored", `${LOCAL} -d`, 5);
+    await me.run("store", `${LOCAL} directory && rm -r ../store`);
+    const refusal = await me.run("restored", `${LOCAL} -d`, 5);
+    await me.run("restored", `rm ${/remove (\S+) to take the data over/.exec(refusal)![1]} && ${LOCAL} -d`);
+    await me.assertValue("restored", "kept");
+  },
+);
+
+developerTest("A start by root leaves a user's data and secret in place, and the home alone", async (me) => {
+  const inPlace = `TMPDIR=${me.machine.directory} ${LOCAL}`;
+  await me.run("shop", `${inPlace} 1 -d --private && ${LOCAL} stop && chown -R 1234 .`);
+  await me.run("blog", "chown 1234 .");
+  for (const project of ["shop", "blog"]) {
+    assertMatch(await me.run(project, `${LOCAL} 1 -d && ${LOCAL} stop`), /The data stays .* another account/);
+  }
+  await me.run("shop", "test -f quartet-local/.quartet/cluster.toml/secret");
+  await me.run("home", "chown 1234 .");
+  await me.run("wiki", `XDG_STATE_HOME= HOME=$PWD/../home DENO_DIR=${me.temporary} ${LOCAL} 1 -d`);
+  assertEquals(await me.run("home", "ls -A"), "");
+});
+
+developerTest(
+  "Git gets no markers; if it has some, a clone starts and the original keeps its data",
+  async (me) => {
+    const commit = "git -c user.name=a -c user.email=a@b commit -qm a";
+    await me.run(
+      "shop",
+      `git init -q && ${QUARTET} client init --replicas 1 && mkdir data && touch data/mine`,
+    );
+    await me.run("shop", `${LOCAL} -d && ${CLIENT} put card kept && ${LOCAL} stop`);
+    assertEquals(await me.run("shop", "git add -A && git ls-files data"), "data/mine\n");
+    await me.run("shop", `git add -f data/r1 && ${commit} && git clean -qfdx && git clone -q . ../clone`);
+    await me.run(
+      "clone",
+      `XDG_STATE_HOME=/dev/null/none ${LOCAL} -d && ! ${CLIENT} get card && ${LOCAL} stop`,
+    );
+    await me.run("shop", `${LOCAL} -d`);
+    await me.assertValue("shop", "kept");
+  },
+  await whyNoProgram("git"),
+);
+
 developerTest(
   "Where accounts look alike, only the owner's programs get in, with no secret that lasts",
   async (me) => {
     const started = await me.run("shop", `${UNCHECKED} ${LOCAL} 2 -d`);
     const [, secret] = /8411\/#secret=(\w+)/.exec(started)!;
+    assertStringIncludes(started, "until r1 stops or restarts");
     const [, flag] = /curl needs (.*)/.exec(started)!;
     const answer = (port: number, words: string): Promise<string> =>
       me.run("shop", `${CURL} ${words} http://127.0.0.1:${port}/v1/status`);
