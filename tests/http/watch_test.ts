@@ -8,7 +8,7 @@ import { errorResponse, type HttpResponse } from "../../src/http/server/exchange
 import type { Failure } from "../../src/protocol/failure.ts";
 import type { Reply } from "../../src/protocol/reply.ts";
 import type { Request } from "../../src/protocol/request.ts";
-import { type JsonParts, share } from "../../src/transport/codec/shared_json.ts";
+import type { JsonParts } from "../../src/transport/codec/shared_json.ts";
 import { EchoServer } from "./raw_http.ts";
 import { StagedApi } from "./staged_api.ts";
 
@@ -152,10 +152,11 @@ Deno.test("A stream is sent part by part until the server stops, and leaves conn
 
 Deno.test("Streams that send the same long value hold it once, so none is closed for lack of memory", async () => {
   const value = "é\u2028".repeat(20_000);
+  const shared = { value, json: JSON.stringify(value) };
   const isOpen = Promise.withResolvers<void>();
   await using echo = await streaming(async function* (): AsyncGenerator<JsonParts> {
     await isOpen.promise;
-    yield ["data: ", share(value), "\n\n"];
+    yield ["data: ", shared, "\n\n"];
   }, { heldBytesMax: 300_000 });
   using clients = new DisposableStack();
   const readers = [];

@@ -2,14 +2,8 @@
 import { ok, type Result } from "../../base/failure.ts";
 import { watchKeys, type WatchOptions } from "../../client/watch.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import type { Change, Reply } from "../../protocol/reply.ts";
-import {
-  hasLong,
-  type JsonParts,
-  replaceLong,
-  share,
-  SHARED_CHARS_MIN,
-} from "../../transport/codec/shared_json.ts";
+import type { Reply } from "../../protocol/reply.ts";
+import { type JsonParts, withShared } from "../../transport/codec/shared_json.ts";
 import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
 import { parametersOf, WATCH_FIELDS } from "../pages/openapi_fields.ts";
 import { NO_KEYSPACE, readResponses, textResponse } from "../pages/openapi_responses.ts";
@@ -145,18 +139,13 @@ async function* eventsOf(
 function withSharedValues(result: Result<Reply, Failure>): Result<Reply, Failure> {
   if (!result.ok) return result;
   const reply = result.value;
-  const isLong = (change: Change): boolean => hasLong(change, SHARED_CHARS_MIN);
-  if (reply.kind === "changes" && reply.changes.changes.some(isLong)) {
-    return ok({ ...reply, changes: { ...reply.changes, changes: reply.changes.changes.map(sharing) } });
+  if (reply.kind === "changes") {
+    return ok({ ...reply, changes: { ...reply.changes, changes: reply.changes.changes.map(withShared) } });
   }
-  if (reply.kind === "page" && reply.page.entries.some(isLong)) {
-    return ok({ ...reply, page: { ...reply.page, entries: reply.page.entries.map(sharing) } });
+  if (reply.kind === "page") {
+    return ok({ ...reply, page: { ...reply.page, entries: reply.page.entries.map(withShared) } });
   }
   return result;
-}
-
-function sharing<T extends Change>(change: T): T {
-  return replaceLong(change, (value) => share(value).value);
 }
 
 function failureEvent(failure: Failure): string {

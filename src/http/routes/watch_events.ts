@@ -3,7 +3,7 @@ import { Buffer } from "node:buffer";
 import type { WatchBatch } from "../../client/watch.ts";
 import { encodeCursor, FIRST_CURSOR, parseCursor } from "../../protocol/cursor.ts";
 import type { NumberedChange } from "../../protocol/reply.ts";
-import { hasLong, type JsonParts, jsonParts, SHARED_CHARS_MIN } from "../../transport/codec/shared_json.ts";
+import { hasShared, type JsonParts, jsonParts } from "../../transport/codec/shared_json.ts";
 import { oneLine, sharedBytes } from "../server/event_stream.ts";
 
 /**
@@ -59,10 +59,9 @@ function* groupsOf(
   { isListing }: { readonly isListing: boolean },
 ): Generator<Group, void, undefined> {
   let last: Group | undefined;
-  for (const { revision, ...change } of changes) {
-    const parts = hasLong(change, SHARED_CHARS_MIN)
-      ? jsonParts((hide) => oneLine(JSON.stringify(hide(change))))
-      : [oneLine(JSON.stringify(change))];
+  for (const change of changes) {
+    const { revision } = change;
+    const parts = hasShared(change) ? jsonParts((hide) => jsonOf(hide(change))) : [jsonOf(change)];
     const isAlone = isListing && revision === undefined;
     if (last === undefined || isAlone || last.revision !== revision) {
       if (last !== undefined) yield last;
@@ -70,6 +69,10 @@ function* groupsOf(
     } else last.parts.push(",", ...parts);
   }
   if (last !== undefined) yield last;
+}
+
+function jsonOf({ revision: _, ...change }: NumberedChange): string {
+  return oneLine(JSON.stringify(change));
 }
 
 function byteLengthOf(part: JsonParts[number]): number {

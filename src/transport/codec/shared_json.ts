@@ -1,12 +1,15 @@
 /**
- * Encodes a long value once for all clients that get it at about the same time. Otherwise one put of 1 MB would
- * cost several megabytes for each of its watchers.
+ * Encodes the long values of a change once for all watchers that get it at about the same time. Otherwise one put of
+ * 1 MB would cost several megabytes for each of its watchers.
+ *
+ * Sharing begins with the second watcher, so that a change with a single one is neither copied nor kept.
  * @module
  */
 import { Cache } from "../../base/cache.ts";
+import type { Change } from "../../protocol/reply.ts";
 
 /** A value of this length is worth sharing among the watchers of a change. */
-export const SHARED_CHARS_MIN = 1024;
+const SHARED_CHARS_MIN = 1024;
 
 /** The limit on the total length of the cached values. */
 const CACHE_CHARS_MAX = 8 * 1024 * 1024;
@@ -24,61 +27,95 @@ export interface SharedJson {
 /** Consecutive parts of a JSON text. */
 export type JsonParts = readonly (string | SharedJson)[];
 
-/** Anything with values, such as a change or an entry of a page. */
-interface Valued {
-  readonly value?: string | undefined;
-  readonly siblings?: readonly Valued[] | undefined;
-}
+/** Copies a change, with placeholders for its shared values. */
+export type Hide = <T extends Change>(change: T) => T;
 
-/** Copies an item, with placeholders for its long values. */
-export type Hide = <T extends Valued>(item: T) => T;
+/** The long values that were sent lately, by stamp and key. The reference is weak, so an idle replica keeps none. */
+let recent: WeakRef<Cache<string, SharedJson | "sent once">> | undefined;
 
-/** The reference is weak, so that an idle replica keeps no values. */
-let cached: WeakRef<Cache<string, SharedJson>> | undefined;
+/** For the results of `withShared`, the shared form of each value in the order of `mapValues`, if it has one. */
+const SHARED_IN = new WeakMap<Change, readonly (SharedJson | undefined)[]>();
 
-/** The shared form of a value. Its `value` is equal to the argument, which the caller can then let go. */
-export function share(value: string): SharedJson {
-  let cache = cached?.deref();
-  if (cache === undefined) {
-    cache = new Cache(CACHE_CHARS_MAX, ({ length }) => Math.min(length, CACHE_CHARS_MAX / 2));
-    cached = new WeakRef(cache);
-  }
-  const known = cache.get(value);
-  if (known !== undefined) return known;
-  const shared = { value, json: JSON.stringify(value) };
-  cache.set(value, shared);
-  return shared;
-}
-
-/** Whether an item has a value or a sibling of at least `charsMin`. */
-export function hasLong({ value = "", siblings }: Valued, charsMin: number): boolean {
-  return value.length >= charsMin || (siblings?.some((sibling) => hasLong(sibling, charsMin)) ?? false);
-}
-
-/** A copy of an item in which each long value is replaced, in the order of the item's fields. */
-export function replaceLong<T extends Valued>(item: T, replace: (value: string) => string): T {
-  const copy = { ...item };
-  for (const name in copy) {
-    if (name === "value" && item.value !== undefined && item.value.length >= SHARED_CHARS_MIN) {
-      Object.assign(copy, { value: replace(item.value) });
-    } else if (name === "siblings") {
-      Object.assign(copy, { siblings: item.siblings?.map((sibling) => replaceLong(sibling, replace)) });
-    }
-  }
+/**
+ * Replaces the long values of a change with their shared copies, if another watcher has got the change before. Call
+ * this once for each watcher.
+ */
+export function withShared<T extends Change>(change: T): T {
+  if (!isLong(change) && !change.siblings?.some(isLong)) return change;
+  const found: (SharedJson | undefined)[] = [];
+  const copy = mapValues(change, (value, stamp) => {
+    const shared = isLong({ value }) ? share(`${found.length} ${stamp} ${change.key}`, value) : undefined;
+    found.push(shared);
+    return shared?.value ?? value;
+  });
+  if (found.every((shared) => shared === undefined)) return change;
+  SHARED_IN.set(copy, found);
   return copy;
 }
 
+/** Whether a result of `withShared` has a shared value. */
+export function hasShared(change: Change): boolean {
+  return SHARED_IN.has(change);
+}
+
 /**
- * Encodes JSON whose long values are shared. Requires: `encode` passes its items through `hide` in the order in which
- * they appear in its result.
+ * Encodes JSON with shared values. Requires: `encode` passes the results of `withShared` through `hide` in the order in
+ * which they appear in its result.
  */
 export function jsonParts(encode: (hide: Hide) => string): JsonParts {
-  const shared: SharedJson[] = [];
-  const text = encode((item) =>
-    replaceLong(item, (value) => {
-      shared.push(share(value));
+  const hidden: SharedJson[] = [];
+  const text = encode((change) => {
+    const found = SHARED_IN.get(change)?.values();
+    if (found === undefined) return change;
+    return mapValues(change, (value) => {
+      const shared = found.next().value;
+      if (shared === undefined) return value;
+      hidden.push(shared);
       return PLACEHOLDER;
-    })
-  );
-  return text.split(PLACEHOLDER_JSON).flatMap((part, at) => at === 0 ? [part] : [shared[at - 1]!, part]);
+    });
+  });
+  return text.split(PLACEHOLDER_JSON).flatMap((part, at) => at === 0 ? [part] : [hidden[at - 1]!, part]);
+}
+
+function isLong({ value = "" }: Pick<Change, "value">): boolean {
+  return value.length >= SHARED_CHARS_MIN;
+}
+
+/** The shared form of the value with this name; undefined when the name is new. */
+function share(name: string, value: string): SharedJson | undefined {
+  let cache = recent?.deref();
+  if (cache === undefined) {
+    cache = new Cache(CACHE_CHARS_MAX, (_name, known) => weightOf(known));
+    recent = new WeakRef(cache);
+  }
+  const known = cache.get(name);
+  if (known === undefined) {
+    cache.set(name, "sent once");
+    return undefined;
+  }
+  // Compare the values too, because another keyspace may have the same key and stamp.
+  if (known !== "sent once" && known.value === value) return known;
+  const shared = { value, json: JSON.stringify(value) };
+  cache.set(name, shared);
+  return shared;
+}
+
+function weightOf(known: SharedJson | "sent once"): number {
+  return known === "sent once" ? SHARED_CHARS_MIN : Math.min(known.value.length, CACHE_CHARS_MAX / 2);
+}
+
+/** A copy of a change in which each value is replaced, in the order in which they appear in its JSON. */
+function mapValues<T extends Change>(change: T, replace: (value: string, stamp?: number) => string): T {
+  const copy = { ...change };
+  for (const name in copy) {
+    if (name === "value" && change.value !== undefined) {
+      Object.assign(copy, { value: replace(change.value, change.version?.stamp) });
+    } else if (name === "siblings") {
+      const siblings = change.siblings?.map((each) =>
+        each.value === undefined ? each : { ...each, value: replace(each.value, each.stamp) }
+      );
+      Object.assign(copy, { siblings });
+    }
+  }
+  return copy;
 }
