@@ -105,6 +105,8 @@ test("A copy stops waiting for a member that is removed", async (lab, [r1, r2, r
   await move(lab, r3);
   const removal = "member remove r1 --gone --fewer-copies --yes";
   const refused = await runClient(lab, removal);
+  const [beforeForce] = `${refused.message}`.split("--force");
+  assertStringIncludes(beforeForce!, `stop r3, remove the file "${BIRTH_FILE}" from the directory`);
   assertStringIncludes(JSON.stringify(refused.remedy), "--force");
   const { ok, message } = await runClient(lab, `${removal} --force`);
   assert(ok, `${message}`);
