@@ -245,7 +245,7 @@ export const LIBRARY_BUGS = {
     testName: "when the leader dies",
     changes: [{
       file: "replica/strong/expirations.ts",
-      find: "group.state.leases?.leftMs(key) ?? 0",
+      find: "group.state.leases?.leftMs(key, group.state.get(key)) ?? 0",
       put: "0",
     }],
   },

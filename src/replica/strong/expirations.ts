@@ -152,7 +152,7 @@ export class Expirations {
 }
 
 function leaseLeftMs(group: Group, key: WireKey): number {
-  return group.state.leases?.leftMs(key) ?? 0;
+  return group.state.leases?.leftMs(key, group.state.get(key)) ?? 0;
 }
 
 function hasDeadline(proposal: Proposal): boolean {

@@ -11,21 +11,21 @@ import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { SCAN_SNAPSHOT_IDLE_MS, SCAN_SNAPSHOTS_MAX } from "../../protocol/limits.ts";
 import type { Page } from "../../protocol/reply.ts";
-import type { WireKey } from "../../protocol/request.ts";
 import { hasExpiredValue } from "../../versions/expiry.ts";
 import type { Core } from "../core/core.ts";
 import * as failures from "../core/failures.ts";
 import { pageBounds, pageEntry, readPage, type ScanRange, type StoredEntry } from "../core/pages.ts";
 import type { Group } from "./group.ts";
+import type { IsHeld } from "./state/held_leases.ts";
 import type { FrozenValues } from "./state/frozen_values.ts";
 
 interface Snapshot {
   readonly values: FrozenValues;
   readonly index: number;
   readonly total: number | undefined;
-  /** Values that expire up to this time are left out, except for `leases`. */
+  /** Values that expire up to this time are left out, except for leases that are held. */
   readonly wallMs: number;
-  readonly leases: ReadonlySet<WireKey>;
+  readonly isHeld: IsHeld;
   usedMs: number;
 }
 
@@ -53,7 +53,7 @@ export class PageSnapshots {
       index: group.appliedIndex,
       total: group.state.valuesRecord?.count,
       wallMs: peers.clocks.agreedWallMs(),
-      leases: group.state.leases?.keys() ?? new Set(),
+      isHeld: group.state.leases?.freeze() ?? (() => false),
       usedMs: queue.now.monotonicMs,
     });
   }
@@ -77,7 +77,7 @@ export class PageSnapshots {
     const { entries, more } = readPage(snapshot.values, keyspace, range, bounds);
     if (!more) this.#end(id);
     const isLive = ({ key, versions }: StoredEntry): boolean =>
-      !hasExpiredValue(versions[0]!, snapshot.wallMs) || snapshot.leases.has(keyspace.wireKey(key));
+      !hasExpiredValue(versions[0]!, snapshot.wallMs) || snapshot.isHeld(keyspace.wireKey(key), versions[0]!);
     return ok({
       entries: entries.filter(isLive).map((entry) => pageEntry(keyspace, entry, range)),
       more,

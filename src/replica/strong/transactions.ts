@@ -7,12 +7,10 @@ import { TTL_MS_MAX } from "../../protocol/limits.ts";
 import type { LoggedRequest, Once, Operation, Transaction, WireKey } from "../../protocol/request.ts";
 import type { CommandResult, ExpireCommand, Proposal, RegisterCommand } from "../../messages/command.ts";
 import type { StrongAsked } from "./asked.ts";
+import { isLockKey } from "./state/held_leases.ts";
 
 /** The maximum size of the result of an increment, in bytes. */
 const COUNTER_ROOM = 256;
-
-/** Matches the key of a lock's holder or waiter (`client/library/lock_line.ts`), which is always a lease. */
-const LOCK_KEY = /^lock\/.*\/~\d{16}(@|$)/s;
 
 /** The reason why a transaction is invalid; undefined for a valid transaction. */
 export function transactionProblem(
@@ -73,7 +71,7 @@ export function proposalOf(
       const timed = (operation: Operation): Operation => {
         if (operation.op !== "put" || operation.ttl_ms === undefined) return operation;
         const { ttl_ms, ...put } = operation;
-        const isLease = request.lease === true || LOCK_KEY.test(String(put.key));
+        const isLease = request.lease === true || isLockKey(put.key);
         return { ...put, expires: ttlStartMs() + ttl_ms, ...(isLease && { lease_ms: ttl_ms }) };
       };
       // Allow the results only what the transaction itself leaves of `valueBytesMax`, so that both together take no

@@ -62,6 +62,50 @@ Deno.test("A lock and a lease are kept when the clock steps during a restart", a
   await assertHeld();
 });
 
+Deno.test("A lock whose write has left the log is kept when the clock steps after a restart", async () => {
+  await using cluster = await start(1);
+  await cluster.advance(2000);
+  const kv = await cluster.connect();
+  const lock = await (await cluster.connect()).lock("report", { ttl: "1m" });
+  await Promise.all(Array.from({ length: 60 }, (_, at) => kv.put(`other/${at}`, "x".repeat(100_000))));
+  await Promise.all(Array.from({ length: 60 }, (_, at) => kv.delete(`other/${at}`)));
+  cluster.pauseClient(kv, HOUR_MS);
+  cluster.fault({ kind: "kill", replicas: ["r1"], forMs: 300 });
+  await cluster.advance(1500);
+  cluster.fault({ kind: "clock", replicas: ["r1"], skewMs: HOUR_MS });
+  await cluster.advance(1500);
+  assert((await keysOf(cluster, undefined)).includes(lock.key), "the lock has expired");
+  assert((await keysOf(cluster, "backup")).includes(lock.key), "a snapshot lacks the lock");
+});
+
+Deno.test("A member that applies a lease late prolongs it by at most clock_skew_max_ms", async () => {
+  for (const earlierStepMs of [0, HOUR_MS]) {
+    await using cluster = await start();
+    const holder = await cluster.connect();
+    const kv = await cluster.connect();
+    cluster.fault({ kind: "clock", replicas: ALL, skewMs: earlierStepMs });
+    await cluster.advance(2000);
+    await holder.keepAlive("other", "up", { ttl: "5m" });
+    const leader = cluster.leader!;
+    const [late, prompt] = ALL.filter((id) => id !== leader) as [string, string];
+    cluster.partition([late], [leader, prompt]);
+    await cluster.advance(3000);
+    await holder.keepAlive("web", "up", { ttl: "30s" });
+    const endMs = cluster.nowMs + 30_000;
+    cluster.pauseClient(holder, HOUR_MS);
+    await cluster.advance(22_000);
+    // Let the other follower miss a write, so that only the late one can become the leader.
+    cluster.heal();
+    cluster.fault({ kind: "kill", replicas: [prompt], forMs: 4000 });
+    await cluster.advance(2000);
+    await kv.put("missed", "1");
+    cluster.fault({ kind: "kill", replicas: [leader], forMs: HOUR_MS });
+    await cluster.advance(endMs + 10_500 - cluster.nowMs);
+    assertEquals(cluster.leader, late);
+    assertEquals(await kv.get("web"), undefined);
+  }
+});
+
 Deno.test("A lease that is being logged as the clocks step is not removed with the value before it", async () => {
   await using cluster = await start();
   const kv = await cluster.connect();

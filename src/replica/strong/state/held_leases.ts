@@ -5,6 +5,10 @@
  * Each member counts the time to live from the moment at which it applies the write. That is after the holder has sent
  * the write, so whichever member leads, the lease lasts at least as long as its holder believes.
  *
+ * A member may apply a write long after it was made, or find a lock in its state after a start or a snapshot. It then
+ * does not know the age of the write. So no lease lasts more than `clock_skew_max_ms` beyond its expiry time on the
+ * *steady clock*: the wall clock without the forward steps that it has made since that start or snapshot.
+ *
  * These times are no part of the replicated state. They only delay the leader's `expire` entry, so all members still
  * apply each entry alike.
  * @module
@@ -12,8 +16,20 @@
 import type { LogEntry } from "../../../consensus/messages.ts";
 import type { Command, StoredValue } from "../../../messages/command.ts";
 import type { WireKey } from "../../../protocol/request.ts";
-import type { Stamp } from "../../../versions/stamp.ts";
+import { type Stamp, wallMsOf } from "../../../versions/stamp.ts";
 import type { Core } from "../../core/core.ts";
+
+/** Matches the key of a lock's holder or waiter (`client/library/lock_line.ts`), which is always a lease. */
+const LOCK_KEY = /^lock\/.*\/~\d{16}(@|$)/s;
+
+export function isLockKey(key: WireKey): boolean {
+  return LOCK_KEY.test(String(key));
+}
+
+type Expiring = Pick<StoredValue, "stamp" | "expires">;
+
+/** Whether the value of a key must not expire yet. */
+export type IsHeld = (key: WireKey, value: Expiring) => boolean;
 
 /** The write of a lease. */
 export interface LeaseWrite {
@@ -37,24 +53,41 @@ export function leasesIn(command: Command | undefined): LeaseWrite[] {
 export class HeldLeases {
   readonly #core: Pick<Core, "queue" | "config">;
   readonly #endsMs = new Map<WireKey, number>();
-  /** The stamp of the last lease that was in the log at the start of this replica. */
-  #recoveredStamp: Stamp = 0;
+  #begunMs = 0;
+  /** The wall clock minus the monotonic clock, at `#begunMs`. */
+  #firstOffsetMs = 0;
+  /** The steady clock minus the monotonic clock. */
+  #offsetMs = 0;
 
   constructor(core: Pick<Core, "queue" | "config">) {
     this.#core = core;
+    this.begin();
   }
 
-  /** Finds the leases again after a restart. `get` reads the stored state. */
+  /** Sets the steady clock by the wall clock. Call this again in the replica's first step, which first has the time. */
+  begin(): void {
+    const { wallMs, monotonicMs } = this.#core.queue.now;
+    this.#begunMs = monotonicMs;
+    this.#firstOffsetMs = wallMs - monotonicMs;
+    this.#offsetMs = this.#firstOffsetMs;
+  }
+
+  /** Finds the leases in the log again after a restart. `get` reads the stored state. */
   recover(entries: readonly LogEntry<Command>[], get: (key: WireKey) => StoredValue | undefined): void {
     for (const lease of entries.flatMap(({ command }) => leasesIn(command))) {
-      this.#recoveredStamp = lease.stamp;
-      if (this.#lastsMs(lease) > 0 && get(lease.key)?.stamp === lease.stamp) this.add(lease);
+      const isOver = this.#latestEndMs(lease.expires, this.#offsetMs) <= this.#begunMs;
+      if (!isOver && get(lease.key)?.stamp === lease.stamp) this.add(lease);
     }
   }
 
   /** Starts the time of a lease that has just been applied. */
-  add(lease: LeaseWrite): void {
-    this.#endsMs.set(lease.key, this.#core.queue.now.monotonicMs + this.#lastsMs(lease));
+  add({ key, expires, leaseMs }: LeaseWrite): void {
+    const { wallMs, monotonicMs } = this.#core.queue.now;
+    // Follow a forward step once the log has a lease from after it, because all later leases are from after it too.
+    // Otherwise the steady clock would stay behind for good, and limit nothing.
+    const writtenOffsetMs = expires - leaseMs - monotonicMs;
+    this.#offsetMs = Math.min(wallMs - monotonicMs, Math.max(this.#offsetMs, writtenOffsetMs));
+    this.#endsMs.set(key, Math.min(monotonicMs + leaseMs, this.#latestEndMs(expires, this.#offsetMs)));
   }
 
   /** Forgets the lease of a key that has changed, if it had one. */
@@ -62,21 +95,30 @@ export class HeldLeases {
     if (this.#endsMs.size > 0) this.#endsMs.delete(key);
   }
 
-  /** How long a key must not expire yet, whatever the wall clocks show; 0 if it is no lease, or its time is over. */
-  leftMs(key: WireKey): number {
-    return Math.max(0, (this.#endsMs.get(key) ?? -Infinity) - this.#core.queue.now.monotonicMs);
+  /** How long a value must not expire yet, whatever the wall clocks show; 0 if it is no lease, or its time is over. */
+  leftMs(key: WireKey, value: Expiring | undefined): number {
+    const endMs = this.#endsMs.get(key) ?? this.#foundEndMs(key, value);
+    return Math.max(0, endMs - this.#core.queue.now.monotonicMs);
   }
 
-  /** The keys that must not expire yet. */
-  keys(): Set<WireKey> {
-    return new Set(this.#endsMs.keys().filter((key) => this.leftMs(key) > 0));
+  /** Tells which values of the present state must not expire at this moment, also after the state has changed. */
+  freeze(): IsHeld {
+    const { monotonicMs } = this.#core.queue.now;
+    const endsMs = new Map(this.#endsMs);
+    return (key, value) => (endsMs.get(key) ?? this.#foundEndMs(key, value)) > monotonicMs;
   }
 
-  #lastsMs({ stamp, expires, leaseMs }: LeaseWrite): number {
-    if (stamp > this.#recoveredStamp) return leaseMs;
-    // Ask the wall clock for the age of a write from before the start, and allow for a step of `clock_skew_max_ms`.
-    // Otherwise each restart would give the lock of a dead holder its whole time again.
-    const { queue, config } = this.#core;
-    return Math.min(leaseMs, expires + config.settings.clockSkewMaxMs - queue.now.wallMs);
+  /** The end of a value whose write this member has not seen. Only a lock can then be told from other values. */
+  #foundEndMs(key: WireKey, value: Expiring | undefined): number {
+    if (value?.expires === undefined || !isLockKey(key)) return -Infinity;
+    // Count from the stamp if that is later than the clock was. Otherwise a start with a clock that is far behind would
+    // keep the lock for that much longer, even after the clock is corrected.
+    const offsetMs = Math.max(this.#firstOffsetMs, wallMsOf(value.stamp) - this.#begunMs);
+    return this.#latestEndMs(value.expires, offsetMs);
+  }
+
+  /** The monotonic time at which a clock with this offset has passed `expires` by `clock_skew_max_ms`. */
+  #latestEndMs(expires: number, offsetMs: number): number {
+    return expires + this.#core.config.settings.clockSkewMaxMs - offsetMs;
   }
 }
