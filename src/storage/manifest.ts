@@ -24,10 +24,10 @@ export interface Manifest {
   /** The table numbers of each level; level 0 begins with the newest table. */
   readonly tables: readonly (readonly number[])[];
   /**
-   * `Table.checksum` by table number, because another directory has tables of the same names. Absent after a release
-   * that does not know the field has opened the directory.
+   * `Table.checksum` by file name, because another directory has tables of the same names. Absent after a release
+   * that does not know the field has opened the directory. Numbers as keys would make V8 keep a slot for every lower one.
    */
-  readonly checksums?: Readonly<Record<number, number>> | undefined;
+  readonly checksums?: Readonly<Record<string, number>> | undefined;
   /** The first segment that recovery reads. */
   readonly segment: number;
   /** Sequence number of the first frame in `segment`. */
@@ -112,7 +112,7 @@ export async function readManifest(disk: Disk, names: readonly string[]): Promis
 export function namingTables(levels: readonly (readonly Table[])[]): Pick<Manifest, "tables" | "checksums"> {
   return {
     tables: levels.map((tables) => tables.map(({ number }) => number)),
-    checksums: Object.fromEntries(levels.flat().map(({ number, checksum }) => [number, checksum])),
+    checksums: Object.fromEntries(levels.flat().map(({ name, checksum }) => [name, checksum])),
   };
 }
 
@@ -122,9 +122,9 @@ export function namingTables(levels: readonly (readonly Table[])[]): Pick<Manife
  */
 export function findForeignTables(
   { checksums = {} }: Manifest,
-  tables: readonly Pick<Table, "number" | "name" | "checksum">[],
+  tables: readonly Pick<Table, "name" | "checksum">[],
 ): Damage[] {
-  return tables.filter(({ number, checksum }) => (checksums[number] ?? checksum) !== checksum).map((
+  return tables.filter(({ name, checksum }) => (checksums[name] ?? checksum) !== checksum).map((
     table,
   ) => ({
     file: MANIFEST,
