@@ -28,11 +28,20 @@ export async function writeDeclarations(directory: string): Promise<void> {
   try {
     cpSync(join(ROOT, "scripts/package/types"), copy, { recursive: true });
     await Deno.writeTextFile(join(copy, "tsconfig.json"), JSON.stringify(TSCONFIG));
-    const flags = ["--quiet", "-A", "--node-modules-dir=auto", "--config", join(copy, "deno.json")];
-    const args = ["run", ...flags, join(copy, "bundle.ts"), directory, ...SOURCES];
-    const problem = await runDeno(args, ROOT, Deno.env.toObject());
-    if (problem !== undefined) throw new CompileError(`cannot generate the type declarations:\n${problem}`);
+    await runTool(["install", ...flagsFor(copy)]);
+    await runTool(["run", "-A", ...flagsFor(copy), join(copy, "bundle.ts"), directory, ...SOURCES]);
   } finally {
     await Deno.remove(copy, { recursive: true });
   }
+}
+
+/** Chooses a `node_modules` without links, which some file systems lack. */
+function flagsFor(copy: string): string[] {
+  const layout = ["--node-modules-dir=manual", "--node-modules-linker=hoisted"];
+  return ["--quiet", ...layout, "--config", join(copy, "deno.json")];
+}
+
+async function runTool(args: string[]): Promise<void> {
+  const problem = await runDeno(args, ROOT, Deno.env.toObject());
+  if (problem !== undefined) throw new CompileError(`cannot generate the type declarations:\n${problem}`);
 }
