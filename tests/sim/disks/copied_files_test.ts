@@ -99,6 +99,16 @@ test(
   },
 );
 
+test("A copy that proposes a change takes the --force that it advises", async (lab, [r1, r2, r3]) => {
+  replaceDirectory(lab, r3, "is lost for good");
+  r3.isLost = true;
+  await move(lab, r1);
+  const { ok, message } = await runClient(lab, "member remove r3 --gone --fewer-copies --yes --force");
+  assert(ok, `${message}`);
+  await lab.pause(3000);
+  assertEquals(await served(lab, r2), ALL);
+});
+
 test("A copy stops waiting for a member that is removed", async (lab, [r1, r2, r3]) => {
   replaceDirectory(lab, r1, "is lost for good");
   r1.isLost = true;
