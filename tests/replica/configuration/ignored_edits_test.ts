@@ -102,7 +102,10 @@ Deno.test("An edit does not bring back members that a command has removed", () =
 });
 
 Deno.test("Neither an outdated file nor a default that is written out weakens the TLS that a command has set", () => {
-  const tls = (mode: string): ClusterTable => table({ settings: { tls: mode } });
+  const tls = (mode: string): ClusterTable => ({
+    ...table(),
+    settings: { ...table().settings as ClusterTable, tls: mode },
+  });
   for (const mode of ["preferred", "off"]) {
     const { stage } = withFileOnDisk();
     agree(stage, tls("preferred"), tls("required"));
