@@ -10,8 +10,9 @@ export interface RateLimitStoreOptions {
   /** A client for a strong keyspace with text keys. */
   readonly client: KvClient;
   /**
-   * The prefix of the store's keys; "rate/" by default. Each limiter needs its own prefix. A limiter is refused if an
-   * earlier one has the same client and prefix but another window, or, with the default prefix, another limit.
+   * The prefix of the store's keys; "rate/" by default. Limiters share their counters, also across programs, if they
+   * have the same prefix and window. Under the default prefix they must also have the same limit; all limits that are
+   * functions count as the same.
    */
   readonly prefix?: string;
 }
@@ -22,27 +23,8 @@ export interface Hits {
   resetTime: Date | undefined;
 }
 
-/** The keys under which a limiter counts, and the settings that another limiter of these keys must have too. */
-interface Limiter {
-  readonly keyspace: string | undefined;
-  readonly prefix: string;
-  readonly terms: string;
-}
-
-/** The accepted limiters of each connection. `init` compares later limiters with them. */
-const limiters = new WeakMap<object, Limiter[]>();
-
-function conflicts(one: Limiter, other: Limiter): boolean {
-  // Let a client without a keyspace match any, because the name of the cluster's default is not known here.
-  const mayShareKeyspace = !one.keyspace || !other.keyspace || one.keyspace === other.keyspace;
-  return mayShareKeyspace && one.prefix === other.prefix && one.terms !== other.terms;
-}
-
-/** The connection and the keyspace of a client. A wrapper hides both, and so counts as a connection of its own. */
-function originOf(client: KvClient): [connection: object, keyspace?: string] {
-  const hook = Object.getPrototypeOf(client)?.[Symbol.for("quartet.originOfClient")];
-  return hook?.(client) ?? [client];
-}
+/** Matches what `init` appends to the prefix. */
+const TERMS = /^\d+(-[\d.]+)?\/$/;
 
 /**
  * Stores the counters of express-rate-limit 7 and 8 in quartet. Pass it as the limiter's option `store`.
@@ -50,40 +32,35 @@ function originOf(client: KvClient): [connection: object, keyspace?: string] {
  * Each hit takes one round trip, and is counted only once, even if the client retries.
  */
 export class RateLimitStore {
-  readonly prefix: string;
   readonly #client: KvClient;
+  readonly #prefix: string;
   readonly #hasDefaultPrefix: boolean;
   #windowMs = 60_000;
-  /** Why `init` has refused the limiter. express-rate-limit 8 only logs that error, so each later call fails too. */
-  #refusal: Error | undefined;
+  /** The window and any limit of the limiter, as a part of the keys; "" before `init`. */
+  #terms = "";
 
   constructor(options: RateLimitStoreOptions) {
     const { client, prefix } = requireOptions("RateLimitStore", options, {
       surplus: [...arguments].slice(1),
     });
     this.#client = client;
-    this.prefix = prefix ?? "rate/";
+    this.#prefix = prefix ?? "rate/";
     this.#hasDefaultPrefix = prefix === undefined;
   }
 
-  /** Called by express-rate-limit. Throws if the limiter would share the counters of a different one. */
+  /** The start of the keys of this limiter's counters, such as "rate/60000-5/" for 5 hits a minute. */
+  get prefix(): string {
+    return this.#prefix + this.#terms;
+  }
+
+  /** Called by express-rate-limit. */
   init(options: { readonly windowMs: number; readonly limit?: unknown }): void {
+    // Put the window into the keys, because a counter expires with the window of the limiter that has created it. Add
+    // the limit only under the default prefix: limiters that name the same prefix may count together on purpose.
     this.#windowMs = clampTtl(options.windowMs);
-    // Compare the windows, because a counter expires with the window of the limiter that has created it. Compare the
-    // limits only for the default prefix: limiters that name the same prefix may count together on purpose.
-    const terms = `${this.#windowMs} ${this.#hasDefaultPrefix ? options.limit : ""}`;
-    const [connection, keyspace] = originOf(this.#client);
-    const own = { keyspace, prefix: this.prefix, terms };
-    const earlier = limiters.get(connection) ?? [];
-    if (!earlier.some((other) => conflicts(own, other))) {
-      limiters.set(connection, [...earlier, own]);
-      return;
-    }
-    this.#refusal = new Error(
-      `RateLimitStore: a different limiter already counts under the prefix ${JSON.stringify(this.prefix)}; ` +
-        'give each a store with its own prefix, as in new RateLimitStore({ client, prefix: "login/" })',
-    );
-    throw this.#refusal;
+    const limit = Number(options.limit);
+    const hasLimit = this.#hasDefaultPrefix && Number.isFinite(limit);
+    this.#terms = hasLimit ? `${this.#windowMs}-${limit}/` : `${this.#windowMs}/`;
   }
 
   async get(key: string): Promise<Hits | undefined> {
@@ -118,19 +95,25 @@ export class RateLimitStore {
 
   /**
    * Resets the hits of one key. On failure it warns, and the promise rejects. If you do not await the promise, the
-   * rejection does not end the process.
+   * rejection does not end the process. A store that belongs to no limiter resets the key for all limiters of its prefix.
    */
   resetKey(key: string): Promise<void> {
-    return reset(async () => await this.#client.delete(this.#keyOf(key)));
+    return reset(() =>
+      asOneCall(this.#client, async (client) => {
+        await client.delete(this.#keyOf(key));
+        if (this.#terms !== "") return;
+        for await (const folder of client.keys(this.#prefix, { separator: "/" })) {
+          if (TERMS.test(folder.slice(this.#prefix.length))) await client.delete(folder + key);
+        }
+      })
+    );
   }
 
   resetAll(): Promise<void> {
     return reset(async () => await this.#client.deletePrefix(this.#keyOf("")));
   }
 
-  /** The key of a counter. Throws if the limiter was refused, because the counter then belongs to another limiter. */
   #keyOf(name: string): string {
-    if (this.#refusal !== undefined) throw this.#refusal;
     return this.prefix + name;
   }
 

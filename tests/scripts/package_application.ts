@@ -187,12 +187,13 @@ it("express-rate-limit 7 counts its hits in the store", async () => {
   expect((await store.get("ann")).totalHits).toBe(1);
 });
 
-it.each([[7, rateLimit7], [8, rateLimit]])("express-rate-limit %i lets no login pass a refused limiter", async (_, any) => {
+it.each([[7, rateLimit7], [8, rateLimit]])("express-rate-limit %i keeps the counters of different limiters apart", async (_, any) => {
   const client = await simulated.connect();
   const open = (terms) => any({ store: new RateLimitStore({ client }), keyGenerator: () => "eve", validate: false, ...terms });
-  open({ windowMs: 1000 });
-  const login = new Promise((resolve, reject) => open({ windowMs: 900000 })({}, { setHeader() {} }, (error) => error ? reject(error) : resolve()));
-  await expect(login).rejects.toThrow("its own prefix");
+  const limiters = [open({ windowMs: 1000 }), open({ windowMs: 900000 })];
+  for (const limiter of limiters) await new Promise((resolve) => limiter({}, { setHeader() {} }, resolve));
+  for (const limiter of limiters) expect((await limiter.getKey("eve")).totalHits).toBe(1);
+  for (const limiter of limiters) await limiter.resetKey("eve");
 });
 
 it("a window of the limiter keeps its end, and a late decrement leaves nothing", async () => {

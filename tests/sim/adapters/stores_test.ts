@@ -210,35 +210,43 @@ Deno.test("A drain lets the calls of the stores end with all their steps", async
   await assertRejects(() => cache.set("a", "3"), Error, "closed");
 });
 
-Deno.test("A rate limiter is refused if it would share the counters of a different one", async () => {
+Deno.test("Only equal rate limiters share their counters, in one program or in two", async () => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
   const client = await cluster.connect({ keyspace: "ledger" });
+  const other = await cluster.connect({ keyspace: "ledger" });
   const general = { windowMs: 60_000, limit: 100 };
   const cases = [
-    { options: {}, terms: { windowMs: 900_000, limit: 100 } },
-    { options: {}, terms: { windowMs: 60_000, limit: 5 } },
-    { options: { prefix: "login/" }, terms: { windowMs: 900_000, limit: 100 } },
+    { terms: general, hits: 2 },
+    { terms: { ...general, limit: "100" }, hits: 2 },
+    { terms: { ...general, windowMs: 900_000 }, hits: 1 },
+    { terms: { ...general, limit: 5 }, hits: 1 },
+    { terms: { ...general, limit: () => 5 }, hits: 1 },
+    { prefix: "login/", terms: { ...general, windowMs: 900_000 }, hits: 1 },
+    { prefix: "login/", terms: { ...general, limit: 5 }, hits: 2 },
   ];
-  for (const [index, { options, terms }] of cases.entries()) {
-    const first = new RateLimitStore({ client, ...options });
-    first.init(general);
-    await first.increment(`v${index}`);
-    const second = new RateLimitStore({ client: client.keyspace("ledger"), ...options });
-    assertThrows(() => second.init(terms), Error, "its own prefix");
-    // express-rate-limit 8 only logs the error of `init`, and then uses the store.
-    await warningsOf(async () => {
-      for (const method of ["increment", "get", "resetKey", "resetAll"] as const) {
-        await assertRejects(() => second[method](`v${index}`), Error, "its own prefix");
-      }
-      await second.decrement(`v${index}`);
-    });
-    assertEquals((await first.get(`v${index}`))?.totalHits, 1);
+  for (const { prefix, terms, hits } of cases) {
+    for (const secondClient of [client, other]) {
+      const first = new RateLimitStore({ client, prefix });
+      const second = new RateLimitStore({ client: secondClient, prefix });
+      first.init(general);
+      second.init(terms);
+      await first.increment("ann");
+      assertEquals((await second.increment("ann")).totalHits, hits, JSON.stringify({ prefix, terms }));
+      await second.resetAll();
+      assertEquals(await client.count(), 2 - hits);
+      await first.resetKey("ann");
+    }
   }
-  new RateLimitStore({ client: client.keyspace("items") }).init({ windowMs: 1 });
-  const unnamed = await cluster.connect();
-  new RateLimitStore({ client: unnamed }).init(general);
-  const named = new RateLimitStore({ client: unnamed.keyspace("ledger") });
-  assertThrows(() => named.init({ windowMs: 1 }), Error, "its own prefix");
-  // Limiters that name one prefix, and have one window, share their counters on purpose.
-  new RateLimitStore({ client, prefix: "login/" }).init({ ...general, limit: 5 });
+});
+
+Deno.test("A store without a limiter resets a visitor for all limiters of its prefix", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const client = await cluster.connect({ keyspace: "ledger" });
+  for (const prefix of [undefined, "rate/login/"]) {
+    const store = new RateLimitStore({ client, prefix });
+    store.init({ windowMs: 60_000, limit: 5 });
+    await store.increment("ann");
+  }
+  await new RateLimitStore({ client }).resetKey("ann");
+  assertEquals(await Array.fromAsync(client.keys()), ["rate/login/60000/ann"]);
 });

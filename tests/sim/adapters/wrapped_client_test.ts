@@ -33,6 +33,7 @@ function storesOn(client: KvClient, kv: KvClient): () => Promise<void> {
   const cache6 = new KeyvStore({ client, prefix });
   void cache6.capabilities;
   const limiter = new RateLimitStore({ client, prefix });
+  limiter.init({ windowMs: 60_000 });
   const sessions = createSessionStore({ Store: class {} }, { client, prefix });
   const call = (name: string, ...args: unknown[]): Promise<unknown> =>
     promisify(Reflect.get(sessions, name))(...args).catch((error: Error) =>
