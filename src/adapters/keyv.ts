@@ -8,7 +8,7 @@
 import type { KvClient, QuartetError } from "../client/library/exports.ts";
 import { warnOnceOf } from "../client/warning.ts";
 import { clampTtl, requireOptions } from "./options.ts";
-import { asOneCall, deleteIfPresent, deleteMatching, overwrite } from "./writes.ts";
+import { asOneCall, deleteIfPresent, deleteMatching, newestValue, overwrite } from "./writes.ts";
 
 const SHARED = "another instance of Keyv already uses this store; give each its own KeyvStore";
 
@@ -118,8 +118,8 @@ export class KeyvStore {
 
   /**
    * Adds a listener for the event "error". A failed call rejects its promise. Keyv 5 treats a failed `get` as a miss,
-   * so the store also emits that failure as "error". Under Keyv 6, `deleteMany` does not reject, but emits "error"
-   * for each key that it fails to delete.
+   * so the store also emits that failure as "error". Under Keyv 6, `setMany` and `deleteMany` do not reject, but emit
+   * "error" for each key that fails.
    */
   on(event?: string, listener?: (error: unknown) => void): this {
     this.#hasNewListener = true;
@@ -178,21 +178,22 @@ export class KeyvStore {
   }
 
   async #read<Value>(key: string): Promise<Value | undefined> {
-    const stored = await this.#client.get(this.#keyPrefix + key);
+    const stored = await newestValue(this.#client, this.#keyPrefix + key);
     return (stored && withoutMark(stored)) as Value | undefined;
   }
 
   /**
    * Sets the entries concurrently, so that the client batches the puts. If a key occurs several times, its last entry
-   * wins.
+   * wins. A key whose put fails gets the result false, and emits "error".
    */
-  async #setMany(entries: readonly KeyvEntry[]): Promise<void> {
-    const latest = new Map(entries.map((entry) => [entry.key, entry]));
-    const writes = [...latest.values()].map(({ key, value, ttl }) => this.set(key, value, ttl));
-    // Wait for all writes before throwing the first failure, so that none is still in flight when the caller
-    // continues.
-    await Promise.allSettled(writes);
-    await Promise.all(writes);
+  async #setMany(entries: readonly KeyvEntry[]): Promise<boolean[]> {
+    const latest = [...new Map(entries.map((entry) => [entry.key, entry])).values()];
+    const results = await Promise.allSettled(latest.map(({ key, value, ttl }) => this.set(key, value, ttl)));
+    for (const result of results) if (result.status === "rejected") this.#emit(result.reason);
+    const stored = new Set(
+      latest.filter((_, at) => results[at]!.status === "fulfilled").map(({ key }) => key),
+    );
+    return entries.map(({ key }) => stored.has(key));
   }
 
   /**

@@ -1,4 +1,4 @@
-/** Writes that work in each kind of keyspace: strong, eventual, and with siblings. @module */
+/** Reads and writes that work in each kind of keyspace: strong, eventual, and with siblings. @module */
 import type { KvClient, QuartetError } from "../client/library/exports.ts";
 
 /** The clients whose keyspace has refused a transaction, and so is known to be eventual. */
@@ -42,6 +42,18 @@ export async function overwrite(
     } catch (error) {
       if ((error as QuartetError).code === "too_large") await client.delete(key);
       throw error;
+    }
+  });
+}
+
+/** A get for values that `overwrite` writes. The last write wins, so of several siblings it returns the newest. */
+export function newestValue(client: KvClient, key: string): Promise<string | undefined> {
+  return asOneCall(client, async (client) => {
+    try {
+      return await client.get(key);
+    } catch (error) {
+      if ((error as QuartetError).code !== "conflict") throw error;
+      return (await client.read(key)).value;
     }
   });
 }
@@ -101,7 +113,7 @@ export async function deleteMatching(
  */
 async function majorityLevel(client: KvClient, key: string): Promise<"QUORUM" | "LINEARIZABLE"> {
   try {
-    await client.get(key, { level: "QUORUM" });
+    await client.read(key, { level: "QUORUM" });
     return "QUORUM";
   } catch (error) {
     if ((error as QuartetError).code !== "malformed_request") throw error;

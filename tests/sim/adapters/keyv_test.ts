@@ -16,7 +16,7 @@ const KEYSPACE = {
 
 interface Keyv6Store extends KeyvStore {
   hasMany(keys: string[]): Promise<boolean[]>;
-  setMany(entries: { key: string; value: string; ttl?: number }[]): Promise<void>;
+  setMany(entries: { key: string; value: string; ttl?: number }[]): Promise<boolean[]>;
   deleteMany(keys: string[]): Promise<boolean[]>;
 }
 
@@ -127,14 +127,15 @@ Deno.test("A store refuses a second instance of Keyv 6, whose calls it could not
 });
 
 testWithClients(
-  "A bulk call with an invalid key ends after its other writes, and tells which it has deleted",
+  "A bulk call with an invalid key ends after its other writes, and tells which have succeeded",
   async (wrap) => {
     await using cluster = await SimCluster.start({ replicas: 3, keyspace: KEYSPACE });
     const client = wrap(await cluster.connect({ keyspace: "ledger" }));
     const errors: unknown[] = [];
     const store = open(client).on("error", (error) => errors.push(error));
     const keys = ["a", "x".repeat(100_000)];
-    await assertRejects(() => store.setMany(keys.map((key) => ({ key, value: "v" }))));
+    const entries = [...keys, "a"].map((key) => ({ key, value: "v" }));
+    assertEquals([await store.setMany(entries), errors.splice(0).length], [[true, false, true], 1]);
     assertEquals(await store.get("a"), "v");
     assertEquals([await store.deleteMany(keys), await store.get("a"), errors.length], [
       [true, false],
@@ -189,11 +190,18 @@ Deno.test("A value above the size limit is refused, deletes the old value and wa
   for (const keyspace of Object.keys(KEYSPACE)) {
     const client = await cluster.connect({ keyspace });
     const keyv5 = new KeyvStore({ client });
-    const keyv6 = open(client);
+    const errors: unknown[] = [];
+    const keyv6 = open(client).on("error", (error) => errors.push(error));
     const writes = [
       () => keyv5.set("k", value),
       () => keyv6.set("k", value, 5000),
-      () => keyv6.setMany([{ key: "small", value: "new" }, { key: "k", value }]),
+      async () => {
+        assertEquals(await keyv6.setMany([{ key: "small", value: "new" }, { key: "k", value }]), [
+          true,
+          false,
+        ]);
+        throw errors.pop();
+      },
     ];
     for (const write of writes) {
       await keyv5.set("k", "old");
