@@ -10,7 +10,7 @@ import type { Keyspace } from "../placement/keyspace.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Level } from "../protocol/level.ts";
 import { GET_MANY_CHARS_MAX, SMALL_VALUE_BYTES } from "../protocol/limits.ts";
-import type { GetAnswer, Reply } from "../protocol/reply.ts";
+import { type GetAnswer, type Reply, valueCountOf } from "../protocol/reply.ts";
 import type { GetManyRequest, KeyRequest, PutManyRequest, RequestId } from "../protocol/request.ts";
 import { type VersionName, versionName } from "../protocol/version_name.ts";
 import type { Versions } from "../versions/resolve.ts";
@@ -46,6 +46,12 @@ const NO_ROOM: Failure = {
   code: "too_large",
   message:
     `the values of a get_many may have ${GET_MANY_CHARS_MAX} characters together; get this key on its own`,
+};
+
+/** Has the code of `NO_ROOM`, because clients answer that code with a `get`, which returns all siblings. */
+const SEVERAL_VALUES: Failure = {
+  code: "too_large",
+  message: "a get_many returns one value for each key, and this key has siblings; get it on its own",
 };
 
 export class Batches {
@@ -108,7 +114,8 @@ export class Batches {
     const onAgreed = (at: number, versions: Versions): void => {
       const version = shownFirst(versions);
       queue.meter.endOne(measure!, version?.value === undefined ? MISSING : FOUND, queue.now.monotonicMs);
-      batch.set(at, version?.value ?? null, request.versions && version && versionName(version));
+      if (versions.length > 1 && valueCountOf(versions) > 1) batch.set(at, SEVERAL_VALUES);
+      else batch.set(at, version?.value ?? null, request.versions && version && versionName(version));
     };
     const onAnswer = (at: number, answer: Result<Reply, Failure>): void => {
       queue.meter.endOne(measure!, answer, queue.now.monotonicMs);
@@ -161,8 +168,9 @@ class GetBatch {
 
   onAnswer(at: number, answer: Result<Reply, Failure>): void {
     if (answer.ok) {
-      const { value, receipt } = answer.value as Extract<Reply, { kind: "value" }>;
-      this.set(at, value, receipt.version);
+      const { value, siblings, receipt } = answer.value as Extract<Reply, { kind: "value" }>;
+      if (valueCountOf(siblings) > 1) this.set(at, SEVERAL_VALUES);
+      else this.set(at, value, receipt.version);
     } else if (answer.failure.code === "not_found") this.set(at, null, answer.failure.version);
     else this.set(at, answer.failure);
   }

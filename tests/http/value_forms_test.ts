@@ -138,7 +138,7 @@ Deno.test("A binary response has the tag of the version, and the tokens of the s
   assertEquals([same.status, same.bytes], [304, undefined]);
   await http.ask("PUT", "/v1/keyspaces/carts/keys/a?as=binary", { body: BYTES });
   const several = await http.answer("GET", target);
-  assertEquals(Object.keys(several.headers!), ["X-Quartet-Session"], "the client has not seen all siblings");
+  assertEquals(Object.keys(several.headers!), ["X-Quartet-Session", "X-Quartet-Context"], "equal siblings");
 });
 
 Deno.test("A value in another form, or an unknown form, is a clear error", async () => {
@@ -192,4 +192,15 @@ Deno.test("ASCII is accepted in the charsets that contain it, and so is Python's
       value,
     );
   }
+});
+
+Deno.test("A raw or binary GET of several values fails with conflict", async () => {
+  const http = new StagedApi({ others: { carts: { keys: "text", siblings: true } } });
+  const key = "/v1/keyspaces/carts/keys/a";
+  for (const value of ["1111", "2222"]) await http.ask("PUT", key, { body: { value } });
+  for (const form of ["raw", "binary"]) {
+    const { status, json } = await http.ask("GET", `${key}?as=${form}`);
+    assertEquals([status, json.error.code, json.error.context], [409, "conflict", undefined]);
+  }
+  assertEquals((await http.ask("GET", `${key}?as=text`)).json.siblings.length, 2);
 });

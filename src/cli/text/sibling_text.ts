@@ -1,8 +1,9 @@
 /** Formats siblings as text, with the numbers that `resolve --pick` accepts. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import type { Reply, Sibling } from "../../protocol/reply.ts";
+import { type PageEntry, type Reply, type Sibling, valueCountOf } from "../../protocol/reply.ts";
 import { printable } from "../../base/printable.ts";
+import type { Output } from "./output.ts";
 import { formatTable } from "./table.ts";
 import { ageText, expiryText, momentText } from "../../view/time.ts";
 
@@ -45,4 +46,11 @@ export function siblingLines(versions: readonly Sibling[], nowMs: number, picked
       `by ${origin.split(".")[0]}${expires_ms === undefined ? "" : `  ${expiryText(expires_ms, nowMs)}`}`,
     ].map(printable)
   ));
+}
+
+/** Says on stderr that a listing or a watch has printed only the latest of a key's values. */
+export function noteSiblings(output: Output, { key, siblings }: Pick<PageEntry, "key" | "siblings">): void {
+  const count = valueCountOf(siblings);
+  if (count <= 1) return;
+  output.note(`${printable(String(key))} has ${count} values, of which this is the latest (get --siblings)`);
 }

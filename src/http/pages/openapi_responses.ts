@@ -42,7 +42,7 @@ const WRITE_ERRORS = [...new Set([...Object.values(ERRORS).map(({ status }) => s
   // Over HTTP only a watch can fail with `compacted`, and the event stream handles that error itself.
   .filter((status) => status !== ERRORS.compacted.status).sort((a, b) => a - b);
 
-/** Statuses of all errors of a read. A read has no conflicts. */
+/** Statuses of all errors of a read. Only a read of a bare value can have a conflict. */
 const READ_ERRORS = WRITE_ERRORS.filter((status) => status !== 409);
 
 /** A reference to a schema of the document. */
@@ -104,7 +104,9 @@ export function conditionalReadResponses(
   name: string,
   { hasBytes = false }: { readonly hasBytes?: boolean } = {},
 ): JsonObject {
-  const responses = readResponses(name);
+  const responses = hasBytes
+    ? responsesWith(name, WRITE_ERRORS, { 409: "with `as=raw` or `as=binary`: the key has several values" })
+    : readResponses(name);
   const { description, content } = responses[200] as { description: string; content: JsonObject };
   const success = {
     description,

@@ -57,6 +57,9 @@ clusterTest(
     }
     const plain = await expectOk(cluster, "get", "cart");
     assertStringIncludes(plain.stderr, "2 siblings (get --siblings)");
+    for (const words of [["scan"], ["watch", "--after", "0", "--limit", "1"]]) {
+      assertStringIncludes((await expectOk(cluster, ...words)).stderr, "cart has 2 values");
+    }
     const listed = await expectOk(cluster, "get", "cart", "--siblings");
     const lines = listed.stdout.trimEnd().split("\n");
     assertMatch(lines[0]!, /^ {2}1 {2}"bread, (milk|eggs)" {2}written .+ by r[12]$/);
