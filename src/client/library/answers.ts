@@ -1,7 +1,7 @@
 /** Decodes the answer to a call into the result of a method, or into its error. @module */
 import type { Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import type { Receipt, Reply } from "../../protocol/reply.ts";
+import { type Receipt, type Reply, valueCountOf } from "../../protocol/reply.ts";
 import type { KeyRequest, WireKey } from "../../protocol/request.ts";
 import type { Answer } from "./call.ts";
 import type { Reading } from "./kv_types.ts";
@@ -20,10 +20,17 @@ export function receiptIn(answer: Answer): Receipt {
   return expected("written", answer).receipt;
 }
 
-export function textOf(answer: Answer): string | undefined {
+/** The value of a key. Throws `conflict` if it has several. */
+export function textOf(key: WireKey, answer: Answer): string | undefined {
   if (isMissing(answer)) return undefined;
   const reply = orThrow(answer);
-  return reply.kind === "found" ? reply.value : expected("value", answer).value;
+  if (reply.kind === "found") return reply.value;
+  const { value, siblings } = expected("value", answer);
+  const count = valueCountOf(siblings);
+  if (count <= 1) return value;
+  const message = `key ${JSON.stringify(key)} has ${count} different values as siblings; ` +
+    "read them with entry, or merge them with resolve";
+  throw new QuartetError({ code: "conflict", message });
 }
 
 export function readingIn(key: WireKey, answer: Answer): Reading {

@@ -3,10 +3,12 @@ import { isErrorOf } from "../../base/error_class.ts";
 import type { Result } from "../../base/failure.ts";
 import type { ErrorCode } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
-import type { OperationResult } from "../../protocol/reply.ts";
+import type { OperationResult, Sibling } from "../../protocol/reply.ts";
 
 /** The result of one operation of a batch. `version` is absent for deletes and increments. */
 export interface BatchResult extends OperationResult {
+  /** For a get of a key with several values: all its versions. `value` is the newest. */
+  readonly siblings?: readonly Sibling[];
   /** Set if this operation failed; occurs only in the `results` of the error of a batch. */
   readonly error?: QuartetError;
 }
@@ -58,4 +60,10 @@ export function orThrow<T>(result: Result<T, Failure>): T {
 /** Throws a `malformed_request` `QuartetError` with `problem` as its message, unless `problem` is undefined. */
 export function refuse(problem: string | undefined): undefined {
   if (problem !== undefined) throw new QuartetError({ code: "malformed_request", message: problem });
+}
+
+/** Like `refuse`, for a method that returns a promise without being `async`. */
+export function rejection(problem: string | undefined): Promise<never> | undefined {
+  if (problem === undefined) return undefined;
+  return Promise.reject(new QuartetError({ code: "malformed_request", message: problem }));
 }

@@ -46,9 +46,13 @@ Deno.test("The JSON methods refuse an object whose content they would store as {
   const empty = [{}, [], Object.create(null), new (class {})(), ...["", 1, true].map(Object)];
   const converted = [new Date(0), new URL("file:///a"), { [Symbol.toStringTag]: "Money", cents: 1 }];
   await kv.putJson("kept", { empty, converted });
+  const cents = new WeakMap<object, number>();
   const hidden = new (class {
-    get cents(): number {
-      return 1;
+    constructor() {
+      cents.set(this, 1);
+    }
+    get cents(): number | undefined {
+      return cents.get(this);
     }
   })();
   const cart = new (class {
@@ -65,6 +69,28 @@ Deno.test("The JSON methods refuse an object whose content they would store as {
   const withHeaders = (): object => ({ sent: new Headers({ a: "b" }) });
   await assertRejects(() => kv.updateJson("k", withHeaders), TypeError, "Object.fromEntries");
   assertEquals(await kv.get("k"), undefined);
+});
+
+Deno.test("putJson stores an ordinary instance that has no fields yet as {}", async () => {
+  await using cluster = await SimCluster.start(SETUP);
+  const kv = await cluster.connect();
+  class Settings {
+    declare tags?: string[];
+    get isEmpty(): boolean {
+      return this.tags === undefined;
+    }
+    get count(): number {
+      return this.tags!.length;
+    }
+    add(tag: string): void {
+      this.tags = this.#with(tag);
+    }
+    #with(tag: string): string[] {
+      return [...this.tags ?? [], tag];
+    }
+  }
+  await kv.putJson("k", [new Settings(), new (class extends Settings {})()]);
+  assertEquals(await kv.get("k"), "[{},{}]");
 });
 
 Deno.test("The error for a value that is not text names the method that takes it", async () => {

@@ -158,3 +158,30 @@ Deno.test("connect refuses an option of a call, and the name of a keyspace that 
   await using cluster = await SimCluster.start({ replicas: 1 });
   await assertRejects(() => cluster.connect({ keyspace: undefined }), TypeError, "keyspace is undefined");
 });
+
+Deno.test("Each method refuses an argument after its last one", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const kv = await cluster.connect();
+  const withSurplus = (...surplus: unknown[]): KvClient =>
+    new Proxy(kv, {
+      get: (_, name) => (...given: unknown[]) => Reflect.get(kv, name).call(kv, ...given, ...surplus),
+    });
+  // These calls leave out the second argument.
+  const listings = ["keys", "scan", "count", "watch"];
+  for (const surplus of [[{ ttl: "1m" }], [undefined, { ttl: "1m" }]]) {
+    for (const method of Object.keys(OPTIONS_OF).filter((name) => name !== "connect")) {
+      const client = listings.includes(method) ? withSurplus({}, ...surplus) : withSurplus(...surplus);
+      const call = method === "resolve"
+        ? () => client.resolve("k", () => null, {})
+        : Reflect.get(callsWith(client, {}), method);
+      await assertRejects(async () => await call(), QuartetError, `${method} takes`);
+    }
+  }
+  await assertRejects(() => withSurplus(60).put("k", "v", {}), QuartetError, "put takes");
+  const options = { addresses: "127.0.0.1:1", lazy: true };
+  await assertRejects(() => Reflect.apply(connect, undefined, [options, { keyspace: "a" }]), TypeError);
+  assertEquals(await kv.count(), 0);
+  await withSurplus(undefined, null).put("k", "v", {});
+  for (const client of await Promise.all([options].map(connect))) client.close();
+  assert(await withSurplus("SIGTERM", 15).drain({}));
+});
