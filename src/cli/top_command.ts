@@ -7,6 +7,7 @@ import { parseArgs } from "@std/cli/parse-args";
 import { buildText, QUARTET_VERSION } from "../base/quartet_version.ts";
 import { runningCommit } from "../host/commit.ts";
 import pythonClient from "../python/quartet.py" with { type: "text" };
+import djangoCache from "../python/quartet_cache.py" with { type: "text" };
 import alerts from "../manual/files/alerts.yml" with { type: "text" };
 import service from "../manual/files/quartet@.service" with { type: "text" };
 import sshScript from "../manual/files/start_over_ssh" with { type: "text" };
@@ -30,6 +31,7 @@ const FILES: ReadonlyMap<string, string> = new Map([
   ["quartet@.service", service],
   ["alerts.yml", alerts],
   ["quartet.py", pythonClient],
+  ["quartet_cache.py", djangoCache],
   ["notices", BUNDLED_NOTICES],
 ]);
 
@@ -67,6 +69,7 @@ export function topPage(topics = topicsWithTitles()): string {
     ["quartet help quartet@.service", "a service file for systemd"],
     ["quartet help alerts.yml", "alert rules for Prometheus"],
     ["quartet help quartet.py", "a client for Python"],
+    ["quartet help quartet_cache.py", "a cache backend for Django"],
     ["quartet help notices", "the licences of quartet and its libraries"],
   ]);
   return `quartet – a replicated key-value store

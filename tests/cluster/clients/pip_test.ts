@@ -65,7 +65,10 @@ for (const [source, requirementOf] of Object.entries(SOURCES)) {
       const hello = pythonExamples().find((code) => code.startsWith("# hello.py"))!;
       await runExample(hello, urlsOf(cluster), { PATH: dirname(python), PYTHONPATH: cluster.directory });
 
-      const typed = "import quartet; reveal_type(quartet.Client([], keyspace='a').increment('visits'))";
+      const backend = "import importlib.util as u; print(u.find_spec('quartet_cache').origin)";
+      assertStringIncludes(await run(python, "-c", backend), "site-packages/quartet_cache.py");
+
+      const typed = "import quartet_cache; reveal_type(quartet_cache.QuartetCache('', {}).kv.increment('n'))";
       const report = await run(
         "mypy",
         "--python-executable",

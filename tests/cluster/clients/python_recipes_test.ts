@@ -1,12 +1,20 @@
-/** The recipes of the page "Python", under mypy, pytest, Django and gunicorn. @module */
+/** The recipes of the page "Python" under mypy, pytest and gunicorn, and the cache backend for Django. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { fromFileUrl, join } from "@std/path";
 import { ROOT } from "../../../scripts/repository.ts";
 import { connect } from "../../../src/client/library/connect.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { quartetCommand } from "../../../src/testing/quartet_command.ts";
+import { generateSecret } from "../../../src/transport/secret_proof.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
 import { hasProgram, requiredInCi, WHY_NOT_LINUX } from "../../harness/abilities.ts";
-import { binaryUnderTest, clusterTest, type LocalCluster, runCommand } from "../../harness/processes.ts";
+import {
+  binaryUnderTest,
+  clusterTest,
+  type LocalCluster,
+  runCommand,
+  runQuartet,
+} from "../../harness/processes.ts";
 import { helloWithFragments, keyspacesWith, leaderOf, pythonFile, urlsOf } from "../../harness/python.ts";
 
 const MODULES = "mypy, pytest, django, flask, gunicorn";
@@ -28,7 +36,9 @@ const WHY_NOT = WHY_NOT_LINUX ??
 async function saveProject(directory: string): Promise<void> {
   await Deno.copyFile(join(ROOT, "src/python/quartet.py"), join(directory, "quartet.py"));
   await Deno.writeTextFile(join(directory, "hello.py"), helloWithFragments());
-  for (const name of ["secure.py", "shop.py", "quartet_cache.py", "conftest.py"]) {
+  const { stdout: backend } = await runQuartet(["help", "quartet_cache.py"]);
+  await Deno.writeTextFile(join(directory, "quartet_cache.py"), backend);
+  for (const name of ["secure.py", "shop.py", "settings.py", "conftest.py"]) {
     await Deno.writeTextFile(join(directory, name), pythonFile(name));
   }
   for (const name of ["jobs.py", "django_cache.py"]) {
@@ -56,8 +66,7 @@ async function runInProject(...args: string[]): Promise<void> {
 
 Deno.test({
   ...requiredInCi(WHY_NOT, "mypy --strict accepts the Python examples and recipes"),
-  fn: () =>
-    runInProject("mypy", "--strict", "hello.py", "secure.py", "shop.py", "quartet_cache.py", "conftest.py"),
+  fn: () => runInProject("mypy", "--strict", "--exclude", "jobs|django_cache", "."),
 });
 
 Deno.test({
@@ -79,6 +88,34 @@ Deno.test({
     }
   },
 });
+
+clusterTest(
+  requiredInCi(WHY_NOT, "With the settings of the manual, Django reaches a cluster with TLS and a token"),
+  {
+    inProcess: true,
+    replicas: 1,
+    http: true,
+    keyspaces: keyspacesWith(1),
+    top: { secret: generateSecret() },
+    settings: { ...PATIENT, tls: "required" },
+  },
+  async (cluster) => {
+    const cwd = cluster.directory;
+    await saveProject(cwd);
+    const urls = JSON.stringify(urlsOf(cluster, "https"));
+    await Deno.writeTextFile(
+      join(cwd, "settings.py"),
+      pythonFile("settings.py").replace(/\["https.*\]/, urls),
+    );
+    await Deno.writeTextFile(join(cwd, "quartet.pem"), (await cluster.expectExit("certificate")).stdout);
+    const token = (await cluster.expectExit("token create shop --write ledger")).stdout;
+    const args = ["-c", "from django.core.cache import cache; cache.set('visits', 7)"];
+    const env = { DJANGO_SETTINGS_MODULE: "settings", SHOP_TOKEN: token };
+    const { code, stderr } = await new Deno.Command(PYTHON!, { args, cwd, env }).output();
+    assertEquals(code, 0, new TextDecoder().decode(stderr));
+    assertEquals((await cluster.expectExit("get cache/shop:1:visits --keyspace ledger")).stdout, "7\n");
+  },
+);
 
 const WORKER_COUNT = 4;
 
