@@ -86,7 +86,7 @@ guardTest("backup: the command and the file say what is left out", async (run, a
     env,
   );
   assertStringIncludes(stderr, "the token cannot read 2 keyspaces");
-  for (const verb of ["backup verify", "restore --allow-doubt"]) {
+  for (const verb of ["backup verify --allow-doubt", "restore --allow-doubt"]) {
     await run(`${verb} @/b.new-1`, "left out: 2 keyspaces");
   }
   await run("backup @/b --keyspace main", "left out: carts, ledger");

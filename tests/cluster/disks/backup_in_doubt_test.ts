@@ -14,8 +14,11 @@ async function run(cluster: LocalCluster, line: string, exit = 0): Promise<strin
 
 /** The keyspaces of a backup that a failed run has saved, each with its number of keys. */
 async function savedInDoubt(cluster: LocalCluster, path: string): Promise<string[]> {
-  const { in_doubt, keyspaces } = JSON.parse(await run(cluster, `backup verify ${path} --json`));
-  assert(in_doubt);
+  // `backup verify` succeeds only with the flag that `restore` needs for the file too.
+  assertStringIncludes(await run(cluster, `backup verify ${path}`, 2), "--allow-doubt");
+  assertStringIncludes(await run(cluster, `backup verify ${path} --allow-doubt`), "intact, but in doubt");
+  const { ok, in_doubt, keyspaces } = JSON.parse(await run(cluster, `backup verify ${path} --json`, 2));
+  assertEquals({ ok, in_doubt }, { ok: false, in_doubt: true });
   return keyspaces.map(({ name, keys }: { name: string; keys: number }) => `${name} ${keys}`);
 }
 
@@ -44,6 +47,7 @@ clusterTest("backup: while a replica is down, the others' keys are saved beside 
 
   assertEquals(Deno.readFileSync(file), good);
   await run(cluster, `backup ${file} --timeout 1s --allow-doubt`);
+  for (const line of [`backup verify ${file}`, `restore ${file} --merge`]) await run(cluster, line);
 
   await run(cluster, `backup ${file}2 --timeout 1s`, 5);
   assert(!exists(cluster, "b2") && exists(cluster, "b2.new-1"), "a script could rotate b2 as a good file");

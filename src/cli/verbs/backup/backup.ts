@@ -18,10 +18,13 @@ import {
 import { InputError } from "../../../backup/files/text.ts";
 import { QUARTET_VERSION } from "../../../base/quartet_version.ts";
 import { kindOf } from "../../../placement/key_kinds.ts";
+import { ERRORS } from "../../../protocol/error_codes.ts";
+import type { Failure } from "../../../protocol/failure.ts";
 import { type Arguments, refuseRepeatedList, UsageError, wordCountError } from "../../text/arguments.ts";
 import type { Output } from "../../text/output.ts";
 import { printable } from "../../../base/printable.ts";
 import type { Progress } from "../../text/progress.ts";
+import { failureObject } from "../../text/receipt.ts";
 import { defineVerb, WORD } from "../../text/syntax.ts";
 import { formatTable } from "../../text/table.ts";
 import type { Action, Verb } from "../../text/verb.ts";
@@ -38,6 +41,13 @@ import {
   writeOutput,
 } from "./job.ts";
 import { saveKeyspaces, type Shortfall, shortfallError } from "./save_keyspaces.ts";
+
+const IN_DOUBT: Failure = {
+  code: "malformed_request",
+  message:
+    "this backup is intact, but in doubt, because the command that made it could not read everything; " +
+    "restore and backup verify accept it with --allow-doubt",
+};
 
 export const BACKUP: Verb = defineVerb({
   name: "backup",
@@ -61,7 +71,8 @@ and so is an earlier point in the log of a strong keyspace. Keys with a TTL do n
 keys, unless the whole backup has lost over half. Further files are numbered, and the first of each series is never deleted.
 
 A FILE of - is stdout, needs room in TMPDIR, and gets no backup that is in doubt. backup verify reads a whole file and shows
-what it contains and leaves out; it needs no cluster, and exits with 2 if the file is damaged. quartet help backup has more.
+what it contains and leaves out; it needs no cluster. It exits with 2 if the file is damaged, or if it is marked as in doubt
+and you do not add --allow-doubt. quartet help backup has more.
 
 EXAMPLES
   quartet client backup lab.ndjson.gz
@@ -89,23 +100,39 @@ EXAMPLES
     if (path === undefined || rest.length > 0) {
       throw wordCountError({ name: "backup verify", words: "FILE" }, words.slice(1));
     }
-    const foreign = ["allow-doubt", "keyspace", "replace"].find((flag) => flags.has(flag));
+    const foreign = ["keyspace", "replace"].find((flag) => flags.has(flag));
     if (foreign !== undefined) {
       throw new UsageError(`backup verify checks the whole file, and takes no --${foreign}`);
     }
-    return reportingErrors(output, path, async (progress) => {
-      using backup = await openBackup(path, progress);
-      const { head } = backup.contents;
-      progress.clear();
-      if (output.isJson) return output.json({ ok: true, ...contentsObject(backup.contents) });
-      for (const line of contentsLines(backup.contents)) output.line(printable(line));
-      const about =
-        `cluster ${backup.contents.config.cluster}, made ${head.created} by quartet ${head.version}`;
-      const state = stateText(backup.contents);
-      output.note(`${output.paintErr.green("ok")}  the backup is ${state}: ${printable(about)}`);
-    });
+    return verify(path, output, { acceptsDoubt: flags.has("allow-doubt") });
   },
 });
+
+/** Runs `backup verify`, and returns the exit code. Like `restore`, it refuses a file that is marked as in doubt. */
+async function verify(
+  path: string,
+  output: Output,
+  { acceptsDoubt }: { readonly acceptsDoubt: boolean },
+): Promise<number> {
+  let isRefused = false;
+  const code = await reportingErrors(output, path, async (progress) => {
+    using backup = await openBackup(path, progress);
+    const { contents, contents: { head, config } } = backup;
+    progress.clear();
+    isRefused = contents.isInDoubt && !acceptsDoubt;
+    if (output.isJson) {
+      return output.json({
+        ...isRefused ? failureObject(IN_DOUBT) : { ok: true },
+        ...contentsObject(contents),
+      });
+    }
+    for (const line of contentsLines(contents)) output.line(printable(line));
+    if (isRefused) throw new InputError(IN_DOUBT.message);
+    const about = `cluster ${config.cluster}, made ${head.created} by quartet ${head.version}`;
+    output.note(`${output.paintErr.green("ok")}  the backup is ${stateText(contents)}: ${printable(about)}`);
+  });
+  return isRefused ? ERRORS[IN_DOUBT.code].exit : code;
+}
 
 async function backUp(
   job: Job,
