@@ -14,7 +14,7 @@ import { defineVerb, OPTIONAL_WORD, OTHER_WORDS } from "../../text/syntax.ts";
 import { cut } from "../../text/table.ts";
 import type { Action, Call, Verb } from "../../text/verb.ts";
 import { quoteKey } from "../../console/words.ts";
-import { DELETE as DELETE_KEY, levelOf } from "../data/keys.ts";
+import { DELETE as DELETE_KEY, levelOf, refuseLevelAs } from "../data/keys.ts";
 import { RANGE_FLAGS } from "../data/scan.ts";
 import { HalfDoneError, type Job, keysText, partOf, PREFIX_FLAG, runJob } from "./job.ts";
 import { unlessStopped } from "../../text/interrupt.ts";
@@ -100,6 +100,9 @@ export const DELETE: Verb = defineVerb({
     const outside = boundOutsidePrefix({ prefix, after, before });
     if (outside !== undefined) throw new UsageError(outside);
     const level = levelBeside(selector, words);
+    for (const [flag, word] of Object.entries({ prefix, after, before })) {
+      if (level === undefined && word !== undefined) refuseLevelAs(`value of --${flag}`, word);
+    }
     if (all && !given.flags.has("keyspace")) {
       throw new UsageError("--all deletes all keys of a keyspace; name that keyspace with --keyspace");
     }
@@ -112,8 +115,8 @@ function levelBeside(selector: string, words: readonly string[]): Level | undefi
   if (words.length > 1) throw wordCountError({ name: `delete --${selector}`, words: "only a LEVEL" }, words);
   const [word] = words;
   const hint = `with --${selector} there is no KEY`;
-  // Accept only a level in capitals. `1` and `one` are valid levels elsewhere, but `delete 1 --all` more likely means
-  // the key 1 at the level ALL, and must not empty the keyspace.
+  // Accept only a level in capitals. `one` is a valid level elsewhere, but `delete one --all` more likely means
+  // the key "one" at the level ALL, and must not empty the keyspace.
   if (selector !== "prefix" && word !== undefined && !/^[A-Z]+$/.test(word)) {
     throw new UsageError(
       `${hint}, and a LEVEL must be a name in capitals; to delete one key, leave out --${selector}`,

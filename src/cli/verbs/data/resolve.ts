@@ -7,7 +7,7 @@ import { reportFailure } from "../../text/receipt.ts";
 import { foundIn, siblingLines } from "../../text/sibling_text.ts";
 import { defineVerb, type FlagRules, OTHER_WORDS } from "../../text/syntax.ts";
 import type { Action, Call, Verb } from "../../text/verb.ts";
-import { CONTEXT_FLAG, LEVEL_HELP, levelOf, perform } from "./keys.ts";
+import { CONTEXT_FLAG, LEVEL_HELP, levelOf, perform, refuseLevelAs } from "./keys.ts";
 
 const RESOLVE_FLAGS = {
   pick: {
@@ -52,6 +52,7 @@ EXAMPLES
     const choice = pick === undefined ? { value: rest.shift()! } : { pick };
     if (rest.length > 1) throw wordCountError(RESOLVE, words);
     const level = levelOf(rest[0]);
+    if (level === undefined) refuseLevelAs(pick === undefined ? "value" : "key", words.at(-1)!);
     return (call) => resolve(call, { key, choice, level, context });
   },
 });
