@@ -26,8 +26,6 @@ export interface RowOptions {
   readonly padsRows?: true | undefined;
   /** The prefix of the keys to import. Rows with other keys are not validated, and may be yielded without values. */
   readonly prefix?: string | undefined;
-  /** Whether keys that the file lacks will be deleted. */
-  readonly replaces?: boolean | undefined;
   /** Whether keys with a lease of etcd may be imported, although they will never expire. */
   readonly dropsExpiry?: boolean | undefined;
   /** Reports a warning. May be called many times with the same text. */

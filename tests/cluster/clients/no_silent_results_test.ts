@@ -23,6 +23,24 @@ clusterTest("A script stops at a use without a name", LEDGER, async (cluster) =>
   }
 });
 
+clusterTest("A script stops at a level that stands in for a value or a key", LEDGER, async (cluster) => {
+  await cluster.expectExit("put a kept");
+  for (const line of ["put a LINEARIZABLE", "delete a 1"]) {
+    const { code } = await cluster.clientWithInput(`${line}\ndelete a\n`);
+    assertEquals([code, (await cluster.client("get", "a")).stdout], [2, "kept\n"], line);
+  }
+});
+
+clusterTest("An export as CSV is the same while somebody holds a lock", LEDGER, async (cluster) => {
+  await cluster.expectExit("put a 1");
+  const { stdout } = await cluster.expectExit("export --format csv");
+  const path = join(cluster.directory, "keys.csv");
+  const client = [Deno.execPath(), "run", "-A", "main.ts", "client", "--config", cluster.config];
+  const holder = await runQuartet([...client.slice(4), "lock", "nightly", "--", ...client, "export", path]);
+  assertEquals(holder.code, 0, holder.stderr);
+  assertEquals((await Deno.readTextFile(path)).trim(), stdout.trim());
+});
+
 clusterTest("An HTTP delete without a context deletes all siblings", CARTS, async (cluster) => {
   const { host, httpPort } = cluster.places[0]!;
   const url = `http://${host}:${httpPort}/v1`;

@@ -102,7 +102,8 @@ clusterTest(
         );
       }
       assertStringIncludes(await run(cluster, `export ${csv} --keyspace carts`, 2), "has 2 siblings");
-      assertStringIncludes(await run(cluster, `export ${csv}`, 2), "has an expiry time");
+      assertStringIncludes(await run(cluster, "export --format json", 2), "has an expiry time");
+      assertStringIncludes(await run(cluster, "export --format csv"), ",expires_ms\r\nt,x,1");
       assertStringIncludes(await run(cluster, "export --drop-expiry", 2), "ndjson keeps");
       await run(cluster, `export ${csv} --drop-expiry`);
       assertStringIncludes(await Deno.readTextFile(csv), "t,x\r\nuser:1,one\r\nuser:2,'=1\r\nz,last\r\n");
@@ -163,9 +164,11 @@ clusterTest(
         await run(cluster, `backup ${file} --replace`, 5),
         "main was read while its restore was incomplete",
       );
+      assertStringIncludes(await run(cluster, "export", 5), "the restore of main is incomplete");
       await run(cluster, `backup ${file}.2 --allow-doubt`);
       assertStringIncludes(await run(cluster, `restore ${file}.2 --replace`, 2), "add --allow-doubt");
       assertStringIncludes(await run(cluster, `restore ${file}`), "main: 1 written\ncarts: 1 written");
       assert(!(await run(cluster, "status")).includes("incomplete"));
+      await run(cluster, "export");
     }),
 );

@@ -7,7 +7,7 @@ import { causeOf } from "../../../base/problem.ts";
 import { QuartetError } from "../../../client/library/quartet_error.ts";
 import type { KeyspaceConfig } from "../../../config/keyspace.ts";
 import type { ErrorCode } from "../../../protocol/error_codes.ts";
-import { type Job, operatorAdvice } from "./job.ts";
+import { HALF_RESTORED_ADVICE, type Job, operatorAdvice } from "./job.ts";
 
 /** Something that a backup was asked for, and could not read. */
 export interface Shortfall {
@@ -85,11 +85,7 @@ async function readKeyspace(
     return { ...reading, advice: WAIT_ADVICE };
   }
   const doubt = job.isHalfRestored(keyspace) ? "was read while its restore was incomplete" : undefined;
-  return {
-    ...reading,
-    doubt,
-    advice: "finish the restore, or give it up with quartet client restore --cancel",
-  };
+  return { ...reading, doubt, advice: HALF_RESTORED_ADVICE };
 }
 
 /** Shortens the wait for missing replicas. Otherwise each keyspace could cost the whole `--timeout` again. */
