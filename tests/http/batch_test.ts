@@ -305,3 +305,21 @@ Deno.test("Requests for one key run in order, others at the same time", async ()
   });
   assertEquals(events, ["a1 begins", "b1 begins", "a1 ends", "b1 ends", "a2 begins", "a2 ends"]);
 });
+
+Deno.test("The writes of a batch keep the bounds of their stamps, which follow from /v1/clock", async () => {
+  const http = new StagedApi();
+  const { clock_stamp: now } = (await http.ask("GET", "/v1/clock")).json;
+  const second = 2048 * 1000;
+  const { json } = await http.ask("POST", TARGET, {
+    body: [
+      { op: "put", key: "a", value: "late", deadline_stamp: now - 1 },
+      { op: "put", key: "b", value: "1", after_stamp: now + second, deadline_stamp: now + 5 * second },
+      { op: "delete", key: "c", deadline_stamp: now - 1 },
+    ],
+  });
+  for (const { error } of [json[0], json[2]]) {
+    assertEquals([error.code, error.definite], ["timeout", true]);
+    assert(error.clock_stamp >= now);
+  }
+  assert(json[1].version.stamp > now + second);
+});

@@ -90,7 +90,9 @@ export class BatchRunner {
     const unanswered = [...requests.keys()];
     if (hasOnlyWrites) room.expectedChars = 1;
     while (unanswered.length > 0) {
-      await this.#turn();
+      // Run a single write at once, as a PUT would run. Otherwise the turns would limit the rate of such writes.
+      const isSingleWrite = hasOnlyWrites && requests.length === 1;
+      if (!isSingleWrite) await this.#turn();
       const fitting = Math.floor(ROUND_CHARS_MAX / room.expectedChars);
       const count = Math.max(1, Math.min(ROUND_COUNT_MAX, fitting, HTTP_BATCHED_MAX - this.#inFlightCount));
       const round = unanswered.splice(0, count);

@@ -42,7 +42,7 @@ export class JoinedPuts {
   /** Like `Backend.ask`. Requires: no other request for the same key is in flight. */
   readonly ask = (request: Request): Promise<Answer> => {
     const { ask, config } = this.#backend;
-    if (request.op === "put" && isJoinable(request)) {
+    if (request.op === "put" && isJoinable(request) && !hasStampBounds(request)) {
       const op = putOpOf(request, config.keyspaces.get(request.keyspace ?? config.defaultKeyspace)?.mode);
       if (op !== undefined) return this.#join(request, op);
     }
@@ -81,6 +81,11 @@ export class JoinedPuts {
     // Nothing was written, perhaps because of one invalid key or the total size. Let each put get its own answer.
     return await Promise.all(puts.map((put) => ask(put)));
   }
+}
+
+/** Whether a put has bounds for its stamp, which a shared request would drop. */
+function hasStampBounds({ after_stamp, deadline_stamp }: PutRequest): boolean {
+  return after_stamp !== undefined || deadline_stamp !== undefined;
 }
 
 function accepts({ op, puts, chars }: Group, put: PutRequest): boolean {

@@ -40,6 +40,18 @@ export function statusRoutes(backend: Backend): Route[] {
     },
     {
       method: "GET",
+      path: "/v1/clock",
+      described: {
+        summary: "Read the clock from which the `deadline_stamp` of a write is computed",
+        responses: responsesOf({ 200: "Clock" }),
+      },
+      answer: () => {
+        const { clock_stamp, stamps_ahead_ms } = status();
+        return jsonResponse(200, { clock_stamp, stamps_ahead_ms });
+      },
+    },
+    {
+      method: "GET",
       path: "/healthz",
       isOpen: true,
       described: { summary: "Check that the process is up", responses: responsesOf({ 200: "Health" }) },

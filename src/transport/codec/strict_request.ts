@@ -8,7 +8,7 @@ import type { Failure } from "../../protocol/failure.ts";
 import type { Request } from "../../protocol/request.ts";
 import { type Fields, isFields, isOptional, refuseField, unknownField } from "../../protocol/fields.ts";
 import { ID_ALLOWED, isWireId, parseOperation } from "./request.ts";
-import { ONCE_FIELDS, unusedField } from "./request_fields.ts";
+import { ONCE_FIELDS, STAMPS, unusedField } from "./request_fields.ts";
 
 const COMMON = ["id", "op", "keyspace", "level", "session", "context", "trace"];
 
@@ -18,8 +18,8 @@ const COMMON = ["id", "op", "keyspace", "level", "session", "context", "trace"];
  */
 const REQUEST_FIELDS = new Map<unknown, readonly string[]>([
   ["get", ["key", ...COMMON]],
-  ["put", ["key", "value", "ttl", "ttl_ms", "expires_ms", "expect", "once", ...COMMON]],
-  ["delete", ["key", "expect", "once", ...COMMON]],
+  ["put", ["key", "value", "ttl", "ttl_ms", "expires_ms", "expect", "once", ...COMMON, ...STAMPS]],
+  ["delete", ["key", "expect", "once", ...COMMON, ...STAMPS]],
   ["txn", ["if", "then", "else", "once", ...COMMON]],
 ]);
 

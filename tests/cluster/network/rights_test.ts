@@ -205,6 +205,7 @@ clusterTest(
       "config 0",
       "GET /kv-store/get_node_details",
       "GET /kv-store/get_all_replicas",
+      "GET /v1/clock",
       "GET /peers",
       "GET /peers/healthcheck",
     ];
