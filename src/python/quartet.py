@@ -33,8 +33,8 @@ from dataclasses import dataclass
 from datetime import timedelta
 from functools import wraps
 from http.client import BadStatusLine, HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
-from typing import (Any, Callable, ContextManager, Final, Generator, ItemsView, Iterable, Iterator, Mapping,
-                    NamedTuple, TypeVar, Union, ValuesView, cast)
+from typing import (Any, Callable, Collection, ContextManager, Final, Generator, ItemsView, Iterable, Iterator,
+                    Mapping, NamedTuple, TypeVar, Union, ValuesView, cast)
 from urllib.parse import quote, urlencode, urlsplit
 
 __version__ = "0.16.0"
@@ -58,11 +58,15 @@ _BATCH_FIELDS: Json = {"get": [], "put": ["value", "ttl", "ttl_ms", "context"], 
 _UNITS = {"d": 86400, "h": 3600, "m": 60, "s": 1, "ms": 0.001}
 _DAY = _UNITS["d"]
 _TTL_MAX = 3650 * _DAY
-# A lock ignores a step of the wall clock up to this size where another clock counts sleeps. It heeds the rest of a
+# A duration ignores a step of the wall clock up to this size where another clock counts sleeps. It heeds the rest of a
 # larger step, which may be the only sign that a virtual machine was suspended.
 _STEP_MAX = 10 if sys.platform == "linux" else 0
 _PAGE_MAX = 256  # the most keys in a page of a listing
 _BODY_MAX = 65536  # a replica accepts a body of this size, whatever its settings are
+_TXN_PARTS_MAX = 128  # the most operations in a branch of a transaction
+_STAMPS_PER_MS = 2048
+_READING_AGE_MAX = 10  # an older reading of the replicas' clock is renewed, because that clock may have stood still
+_NO_VERSION = 2**53 - 1  # no key has this version
 
 
 class _Deletion(enum.Enum):
@@ -163,9 +167,10 @@ class Client:
             raise ValueError("token has a line end or another control character")
         if token:
             self._headers["Authorization"] = f"Bearer {token}".encode()
+        self._has_secret = bool(token) and not token.startswith("quartet-token.")
         if not isinstance(ca_file, (str, os.PathLike, type(None))):
             raise _wrong_type("ca_file", ca_file, "a path")
-        self._ca_file = None if ca_file is None else _filled("ca_file", os.fspath(ca_file))
+        self._ca_file = None if ca_file is None else os.path.abspath(_filled("ca_file", os.fspath(ca_file)))
         if not self.urls:
             raise ValueError("urls is empty")
         for at, url in enumerate(self.urls):
@@ -217,11 +222,23 @@ class Client:
     @property
     def session(self) -> str:
         """The token that lets this thread read its own writes. A new thread continues the one used last."""
-        return str(getattr(self._thread, "session", self._last_session))
+        return str(getattr(self._own(), "session", self._last_session))
 
     @session.setter
     def session(self, token: str) -> None:
-        self._thread.session = self._last_session = _text("session", token)
+        self._own().session = self._last_session = _text("session", token)
+
+    def _own(self) -> threading.local:
+        """The state of this thread."""
+        # Start anew if gevent has replaced the class since, because all greenlets would share the old object.
+        if type(self._thread) is not threading.local:
+            self._thread = threading.local()
+        return self._thread
+
+    @property
+    def _patience(self) -> float:
+        """How long a replica may be silent before the client leaves it."""
+        return max(self.timeout / 4, 1)
 
     def get(self, key: Key, *, level: str | None = None) -> str | None:
         """Returns the value of a key; None if it is missing. Raises `conflict` if it has siblings."""
@@ -230,31 +247,47 @@ class Client:
     def read(self, key: Key, *, level: str | None = None) -> Entry:
         """Like `get`, but returns the whole entry, also for a missing key."""
         key = _key("key", key)
-        return Entry(key, *_state_of(self._call("GET", self._key_path(key, _level(level)))))
+        path = _path("/keys", key=key, level=_level(level), session=self.session)
+        return Entry(key, *_state_of(self._call("GET", path)))
 
     def put(self, key: Key, value: str, *, ttl: Duration | None = None, level: str | None = None,
             context: str | None = None) -> None:
         """Stores text, which expires after `ttl`. With siblings, it replaces only the values that `context` names."""
         key, level, context = _key("key", key), _level(level), _optional(_text, "context", context)
-        fields = {"value": _text("value", value), "ttl": _optional(_ttl, "ttl", ttl)}
-        if context is None and self._register().is_strong:
-            self.txn(then=[{"op": "put", "key": key, **fields}], level=level)
-        else:
-            self._call("PUT", self._key_path(key, level, context), fields, writes=True, repeats=False)
+        value, ttl = _text("value", value), _optional(_ttl, "ttl", ttl)
+        self._write({"op": "put", "key": key, "value": value, "ttl": ttl, "context": context}, level)
 
     def delete(self, key: Key, *, level: str | None = None, context: str | None = None) -> None:
         """Deletes a key, which need not exist. With siblings and a `context`, deletes only the values that it names."""
         key, level, context = _key("key", key), _level(level), _optional(_text, "context", context)
-        if context is None and self._register().is_strong:
-            self.txn(then=[{"op": "delete", "key": key}], level=level)
+        self._write({"op": "delete", "key": key, "context": context}, level)
+
+    def _write(self, request: Json, level: str | None) -> None:
+        if request["context"] is None and self._register().is_strong:
+            self.txn(then=[request], level=level)
         else:
-            self._call("DELETE", self._key_path(key, level, context), writes=True, repeats=False)
+            _raise_first(self._send_batch([request], level))
 
     def expire(self, key: Key, ttl: Duration | None, *, level: str | None = None) -> bool:
         """Makes a key of a strong keyspace expire after `ttl`, or never if that is None. Returns whether it exists."""
-        path = f"/keys/{quote(str(_key('key', key)), safe='')}/expire"
-        body = {"ttl": _optional(_ttl, "ttl", ttl) or "never", "level": _level(level), "session": self.session}
-        return "code" not in self._call("POST", path, body, writes=True, repeats=False)
+        key, ttl, level = _key("key", key), _optional(_ttl, "ttl", ttl), _level(level)
+        has_conflicted, fits_twice = False, True
+        for entry in self._reads_until_written("expire", key):
+            if not entry.values:
+                return False
+            # After a conflict, expect the value, because concurrent calls of `expire` change only the version.
+            expects_value = has_conflicted and fits_twice
+            expect: Json = {"value": entry.value} if expects_value else {"version": entry.version}
+            put = {"op": "put", "key": key, "value": entry.value, "ttl": ttl, "expect": expect}
+            [answer] = self._send_batch([put], level)
+            if expects_value and answer.get("code") == "too_large":
+                fits_twice = False
+            elif answer.get("code") == "conflict":
+                has_conflicted = True
+            else:
+                break
+        _raise_first([answer])
+        return True
 
     def compare_and_set(self, key: Key, expected: str | None, value: str | None, *,
                         ttl: Duration | None = None) -> bool:
@@ -274,11 +307,7 @@ class Client:
         to leave the key alone. It runs again if the key has changed meanwhile. Without `ttl`, the expiry time stays.
         """
         key, ttl, change = _key("key", key), _optional(_ttl, "ttl", ttl), _function("change", change)
-        deadline, pause = time.monotonic() + self.timeout, 0.004
-        if not self._register().is_strong:
-            raise QuartetError(_failure("malformed_request", 'update needs a keyspace with mode = "strong"'))
-        while True:
-            entry = self.read(key, level="LINEARIZABLE")
+        for entry in self._reads_until_written("update", key):
             result = change(entry.value)
             # Refuse None for an existing key, because a function that lacks its `return` would delete that key.
             if result is None and entry.values:
@@ -286,9 +315,18 @@ class Client:
             value = None if result is None or result is DELETE else _text("the result of change", result)
             is_unchanged = value == entry.value and (ttl is None or value is None)
             if is_unchanged or self._replace(entry, value, ttl):
-                return value
+                break
+        return value
+
+    def _reads_until_written(self, call: str, key: Key) -> Iterator[Entry]:
+        """Yields the entry of a strong key for each attempt of a compare-and-set. Raises once the time is over."""
+        deadline, pause = time.monotonic() + self.timeout, 0.004
+        if not self._prepare([key]).is_strong:
+            raise QuartetError(_failure("malformed_request", f'{call} needs a keyspace with mode = "strong"'))
+        while True:
+            yield self.read(key, level="LINEARIZABLE")
             if time.monotonic() + pause >= deadline:
-                raise QuartetError(_failure("timeout", f"key {key!r} has changed before each write of the update"))
+                raise QuartetError(_failure("timeout", f"key {key!r} has changed before each write of the {call}"))
             # Pause for a random time, so that competing updates do not meet again.
             time.sleep(random.SystemRandom().uniform(0, pause))
             pause = min(2 * pause, 0.1)
@@ -311,7 +349,7 @@ class Client:
         key, by, ttl = _key("key", key), _integer("by", by), _optional(_ttl, "ttl", ttl)
         if ttl is None:
             return int(self.txn(then=[{"op": "increment", "key": key, "by": by}]).results[0]["value"])
-        answer = self._write_once(f"/keys/{quote(str(key), safe='')}/increment", {"by": by, "ttl": ttl})
+        answer = self._write_once(f"/keys/{quote(str(key), safe='')}/increment", {"by": by, "ttl": ttl}, [key])
         return int(answer["value"])
 
     def txn(self, *, if_: Iterable[Json] = (), then: Iterable[Json] = (), else_: Iterable[Json] = (),
@@ -324,7 +362,7 @@ class Client:
         if all(operation["op"] == "get" for operation in then + else_):
             answer = self._call("POST", "/txn", {**body, "session": self.session})
         else:
-            answer = self._write_once("/txn", body)
+            answer = self._write_once("/txn", body, [operation["key"] for operation in then + else_])
         return TxnResult(answer["succeeded"], answer["results"])
 
     def batch(self, operations: Iterable[Json], *, level: str | None = None) -> list[Json]:
@@ -355,40 +393,67 @@ class Client:
     def _send_batch(self, requests: list[Json], level: str | None) -> list[Json]:
         """Returns an answer or a failure for each request. Their keys must differ, so that any may be repeated."""
         writes = [request["op"] != "get" for request in requests]
+        keys = [request["key"] for request in itertools.compress(requests, writes)]
+        if not keys:
+            return self._send_repeatable(requests, level)
         try:
-            name = self._register() if any(writes) else _Name()
+            name = self._prepare(keys)
             if not name.is_strong:
-                self._add_contexts(requests, level)
+                self._read_clock()
         except QuartetError as error:
             return [error.failure] * len(requests)
-
-        def ask(url: str, pending: list[int], limit: float) -> list[Json]:
-            body = {"keyspace": self.keyspace, "level": level, "session": self.session,
-                    "requests": _on_wire(requests[at] for at in pending)}
-            whole = self._attempt(url, "POST", "/v1/batch", body, limit)
-            self.session = whole.get("session") or self.session
-            if "answers" not in whole:
-                return [whole] * len(pending)
-            return [answer.get("error", answer) for answer in whole["answers"]]
-
         if not name.is_strong:
-            return self._settle(ask, writes, repeats=not any(writes))
-        with name.numbered(sum(writes)) as numbers:
+            return self._send_stamped(requests, level)
+        with name.numbered(len(keys)) as numbers:
             for request, once in zip(itertools.compress(requests, writes), numbers):
                 request["once"] = once
-            answers = self._settle(ask, writes, repeats=True)
+            with _Order.of(self).fencing(requests, _Fence(name=name, sequence=numbers[-1]["sequence"])) as answers:
+                answers += self._send_repeatable(requests, level)
         if any(answer.get("code") == "session_expired" for answer in answers):
             name.is_usable = False
         return answers
 
-    def _add_contexts(self, requests: list[Json], level: str | None) -> None:
-        """Gives each delete a context, as `delete` does."""
-        deletes = [request for request in requests if request["op"] == "delete" and not request.get("context")]
-        gets = [{"op": "get", "key": request["key"]} for request in deletes]
-        for request, answer in zip(deletes, self._send_batch(gets, level) if gets else []):
-            if _is_temporary(answer):
-                raise QuartetError(answer)
-            request["context"] = answer.get("context")
+    def _send_repeatable(self, requests: list[Json], level: str | None) -> list[Json]:
+        """Sends gets, and writes that have `once`."""
+        def ask(url: str, pending: list[int], limit: float) -> list[Json]:
+            return self._attempt_batch(url, [requests[at] for at in pending], level, limit)
+
+        return self._settle(ask, [request["op"] != "get" for request in requests], repeats=True)
+
+    def _send_stamped(self, requests: list[Json], level: str | None) -> list[Json]:
+        """Sends a batch to an eventual keyspace, with bounds for the stamps of its writes."""
+        order = _Order.of(self)
+        # Keep the deadline near, because the next write of a key may have to wait for it. Allow for a slow upload.
+        span = min(1 + sum(len(request.get("value", "")) for request in requests) / 10_000, self.timeout / 2)
+
+        def ask(url: str, pending: list[int], limit: float) -> list[Json]:
+            nonlocal span
+            fence = order.deadline_in(min(span, limit))
+            sent = [order.stamped(requests[at], fence) for at in pending]
+            with order.fencing(sent, fence) as answers:
+                first = self._attempt_batch(url, sent, level, limit)
+                # Send a refused request again without its bounds, because a replica of 0.15.0 does not know them.
+                refused = [answer.get("code") == "malformed_request" and answer["definite"] for answer in first]
+                plain = [requests[at] for at in itertools.compress(pending, refused)]
+                second = iter(self._attempt_batch(url, plain, level, limit) if plain else [])
+                answers += [next(second) if is_refused else answer for answer, is_refused in zip(first, refused)]
+            for request, answer in zip(sent, answers):
+                if "clock_stamp" in answer:
+                    order.on_clock(answer["clock_stamp"])
+                    span = limit
+                elif request["op"] != "get" and "code" not in answer and "version" in answer:
+                    order.on_clock(answer["version"]["stamp"])
+            return answers
+
+        return self._settle(ask, [request["op"] != "get" for request in requests], repeats=False)
+
+    def _attempt_batch(self, url: str, requests: list[Json], level: str | None, limit: float) -> list[Json]:
+        body = {"keyspace": self.keyspace, "level": level, "session": self.session, "requests": _on_wire(requests)}
+        whole = self._attempt(url, "POST", "/v1/batch", body, limit)
+        self.session = whole.get("session") or self.session
+        if "answers" not in whole:
+            return [whole] * len(requests)
+        return [answer.get("error", answer) for answer in whole["answers"]]
 
     def scan(self, prefix: str = "", *, after: Key | None = None, before: Key | None = None, limit: int | None = None,
              reverse: bool = False, level: str | None = None) -> Iterator[Entry]:
@@ -421,13 +486,60 @@ class Client:
     def count(self, prefix: str = "", *, after: Key | None = None, before: Key | None = None,
               level: str | None = None) -> int:
         """Counts the keys that `keys` would yield."""
-        # Give the replica the whole timeout, because it answers only once it has listed all keys.
-        return int(self._call("GET", _path("/count", **_range(prefix, after, before, level)), repeats=False)["count"])
+        # Count page by page, because a replica that counts all keys is silent for as long as a frozen one.
+        query, total = _range(prefix, after, before, level), 0
+        while True:
+            page = self._call("GET", _path("/keys", **query))
+            total += len(page["entries"])
+            if not page["more"]:
+                return total
+            query["after"] = page["last"]
 
     def delete_prefix(self, prefix: str, *, level: str | None = None) -> int:
         """Deletes the keys that start with `prefix`, and returns their number. This is not atomic."""
-        path = _path("/keys", prefix=_filled("prefix", prefix), level=_level(level), session=self.session)
-        return int(self._call("DELETE", path, writes=True, repeats=False)["deleted"])
+        prefix, level = _filled("prefix", prefix), _level(level)
+        self._await_fences(lambda key: key.startswith(prefix))
+        is_strong = self._register().is_strong
+        level = level or ("LINEARIZABLE" if is_strong else self._majority_level(prefix))
+        # List from the greatest key down, so that a program that adds ascending keys cannot prolong the work.
+        keys = self.keys(prefix, reverse=True, level=level)
+        deleted, part_size = 0, _TXN_PARTS_MAX if is_strong else _PAGE_MAX
+        try:
+            while deletes := [{"op": "delete", "key": key} for key in itertools.islice(keys, part_size)]:
+                for part in _parts_of(deletes):
+                    (self._delete_strong if is_strong else self._delete_eventual)([deletes[at] for at in part], level)
+                    deleted += len(part)
+        except QuartetError as error:
+            if deleted == 0 and error.definite:
+                raise
+            message = f"{error.failure['message']}. The work is incomplete; delete the prefix again"
+            raise OutcomeUnknown(_failure(error.code, message, False)) from None
+        return deleted
+
+    def _majority_level(self, prefix: str) -> str:
+        """The default level of an eventual keyspace, but at least a majority."""
+        page = self._call("GET", _path("/keys", prefix=prefix, limit=1))
+        count = {"ONE": 1, "TWO": 2, "THREE": 3}.get(page["level"], page["copies"])
+        return str(page["level"]) if 2 * count > page["copies"] else "QUORUM"
+
+    def _delete_strong(self, deletes: list[Json], level: str) -> None:
+        """Deletes keys in one transaction, or one by one if that would exceed `value_bytes_max`."""
+        try:
+            self.txn(then=deletes, level=level)
+        except QuartetError as error:
+            if error.code != "too_large":
+                raise
+            _raise_first(self._send_batch(deletes, level))
+
+    def _delete_eventual(self, deletes: list[Json], level: str) -> None:
+        answers = self._send_batch(deletes, level)
+        # Repeat a delete that has lost to a version from a clock that is ahead. Read that version first, so that the
+        # session gives the second delete a later stamp.
+        again = [delete for delete, answer in zip(deletes, answers) if "superseded_by" in answer]
+        if again:
+            self._send_batch([{**delete, "op": "get"} for delete in again], level)
+            answers += self._send_batch(again, level)
+        _raise_first(answers)
 
     def watch(self, prefix: str = "", *, key: Key | None = None, after: str | None = None,
               on_reset: Callable[[], object] | None = None) -> Generator[Change, None, None]:
@@ -508,8 +620,10 @@ class Client:
                     grant = self._call("POST", f"{path}/acquire", body)
                 else:
                     waiting = {**body, "wait": f"{math.ceil(wait * 1000)}ms"}
-                    limit = wait + self.timeout / 4
-                    grant = self._attempt(self._url, "POST", f"{self._root}{path}/acquire", waiting, limit)
+                    url, limit = self._url, wait + self.timeout / 4
+                    grant = self._attempt(url, "POST", f"{self._root}{path}/acquire", waiting, limit, is_long=True)
+                    if grant.get("code") == "connection_lost":
+                        self._url = self._after(url)
                     # Ask again without waiting, because that fails over, and raises if the cluster is down.
                     wait = 0
                     if "code" in grant:
@@ -526,8 +640,58 @@ class Client:
                 if wait <= 0:
                     raise LockHeld(error.failure) from None
 
-    def _key_path(self, key: Key, level: str | None, context: str | None = None) -> str:
-        return _path("/keys", key=key, level=level, context=context, session=self.session)
+    def _prepare(self, keys: list[Key]) -> _Name:
+        """Waits until no earlier write with an unknown outcome can undo a write of these keys, and registers."""
+        plain = {_plain(key) for key in keys}
+        self._await_fences(lambda key: _plain(key) in plain)
+        return self._register()
+
+    def _await_fences(self, is_written: Callable[[str], bool]) -> None:
+        """Lifts all fences that are over, and waits for the others on the keys that are about to be written."""
+        order, deadline = _Order.of(self), time.monotonic() + self.timeout
+        while order.fences:
+            for fence in order.fences.copy():
+                if fence in order.fences and fence.is_over():
+                    self._lift(order, fence)
+            fenced = next((key for keys in order.fences.copy().values() for key in keys if is_written(key)), None)
+            if fenced is None:
+                return
+            refusal = self._refusal()
+            if refusal or time.monotonic() >= deadline:
+                message = f"not sent, because an earlier write of key {fenced!r} could still undo this one"
+                raise QuartetError(refusal or _failure("timeout", message))
+            time.sleep(0.01)
+
+    def _lift(self, order: _Order, fence: _Fence) -> None:
+        """Makes later writes win over those behind a fence that is over."""
+        if fence.name is None:
+            order.after = max(order.after, fence.stamp)
+            order.fences.pop(fence, None)
+            return
+        # Send a seal: a delete whose condition never holds. Its `acked_below` makes the keyspace refuse lower numbers.
+        with fence.name.numbered(1) as [once]:
+            seal = {"op": "delete", "key": 0, "expect": {"version": _NO_VERSION}, "once": once}
+            [answer] = self._send_repeatable([seal], None)
+        # A keyspace that has forgotten the name, or is no longer strong, refuses all its writes anyway.
+        if answer.get("code") in ("session_expired", "malformed_request"):
+            fence.name.is_usable = False
+        elif answer.get("code") != "conflict":
+            raise QuartetError({**answer, "definite": True})
+        for each in order.fences.copy():
+            if each.name is fence.name and each.sequence < once["acked_below"]:
+                order.fences.pop(each, None)
+
+    def _read_clock(self) -> None:
+        """Reads the replicas' clock, unless this process has a recent reading."""
+        order = _Order.of(self)
+        if _seconds_since(order.asked) < _READING_AGE_MAX:
+            return
+        [answer] = self._settle(lambda url, _, limit: [self._attempt(url, "GET", "/v1/clock", None, limit)], [False],
+                                repeats=True)
+        # Go on if a replica of 0.15.0 or a proxy lacks the path. The answers to writes show the clock too.
+        if answer.get("code") not in (None, "malformed_request", "internal"):
+            raise QuartetError(answer)
+        order.on_answer(answer)
 
     def _register(self) -> _Name:
         """Returns the name of this process. Each client registers it once, and so learns the keyspace's mode."""
@@ -543,21 +707,27 @@ class Client:
             self._registered = name
         return name
 
-    def _write_once(self, path: str, body: Json) -> Json:
+    def _write_once(self, path: str, body: Json, keys: list[Key]) -> Json:
         """Sends a strong write with a number, so that it counts once, however often it is repeated."""
-        with self._register().numbered(1) as [once]:
-            return self._call("POST", path, {**body, "session": self.session, "once": once}, writes=True)
+        name = self._prepare(keys)
+        with name.numbered(1) as [once]:
+            try:
+                return self._call("POST", path, {**body, "session": self.session, "once": once}, writes=True)
+            except BaseException as error:
+                if not (isinstance(error, QuartetError) and error.definite):
+                    _Order.of(self).fences[_Fence(name=name, sequence=once["sequence"])] = list(map(str, keys))
+                raise
 
     def _call(self, method: str, path: str, body: Json | None = None, *, writes: bool = False,
-              repeats: bool = True, lock_time: float | None = None) -> Json:
-        """Returns the answer to a request below the keyspace's path, or raises. `_settle` explains the options."""
+              lock_time: float | None = None) -> Json:
+        """Returns the answer to a request below the keyspace's path, which must be safe to repeat, or raises."""
         def ask(url: str, _: list[int], limit: float) -> list[Json]:
             answer = self._attempt(url, method, self._root + path, body, limit, lock_time is not None)
             if "session" in answer:
                 self.session = answer["session"]
             return [answer]
 
-        [answer] = self._settle(ask, [writes], repeats=repeats, lock_time=lock_time)
+        [answer] = self._settle(ask, [writes], repeats=True, lock_time=lock_time)
         if answer.get("code") not in (None, "not_found"):
             raise _error_of(answer)
         return answer
@@ -575,6 +745,7 @@ class Client:
         url, pending = self._url, list(range(len(writes)))
         outcomes: list[Json] = [{}] * len(writes)
         unknown: set[int] = set()
+        failures = _Failures(self.urls)
         while True:
             # Leave time for other replicas, unless nothing can follow an attempt that gets no answer.
             limit = min(max(deadline - time.monotonic(), 0.05), max(timeout / 4, 1) if repeats else timeout)
@@ -583,17 +754,24 @@ class Client:
             refusal = self._refusal() if may_refuse else None
             answers = [refusal] * len(pending) if refusal else ask(url, pending, limit)
             for at, answer in zip(pending, answers):
+                judged = answer if refusal else failures.judge(url, answer)
                 if writes[at] and not answer.get("definite", True):
                     unknown.add(at)
+                else:
+                    answer = judged
                 outcomes[at] = {**answer, "definite": at not in unknown} if "code" in answer else answer
             pending = [at for at in pending if _is_temporary(outcomes[at])]
             if refusal or not pending:
                 return outcomes
-            url = self._url = self._after(url)
+            # Do not blame the replica for a missed deadline, which the client has set too early.
+            late = {at for at in pending if "clock_stamp" in outcomes[at]}
+            if len(late) < len(pending):
+                url = self._url = self._after(url)
             if time.monotonic() + 0.1 >= deadline:
                 self._suspect_outage()
                 return outcomes
-            pending = [at for at in pending if repeats or at not in unknown]
+            # Repeat a late write even if it is half done. Only a delete of siblings can be, and it would go on anyway.
+            pending = [at for at in pending if repeats or at not in unknown or at in late]
             if not pending:
                 return outcomes
             time.sleep(0.05)
@@ -614,8 +792,9 @@ class Client:
         path = _path(f"{self._root}/keys", limit=1, level="LINEARIZABLE")
         try:
             while not self._closed:
+                failures = _Failures(self.urls)
                 for url in self.urls:
-                    answer = self._attempt(url, "GET", path, None, max(self.timeout / 4, 1))
+                    answer = failures.judge(url, self._attempt(url, "GET", path, None, self._patience))
                     if not _is_temporary(answer):
                         self._url = url
                         return
@@ -629,10 +808,10 @@ class Client:
         return self.urls[(self.urls.index(url) + 1) % len(self.urls)]
 
     def _attempt(self, url: str, method: str, path: str, body: Json | None, limit: float,
-                 outlives_close: bool = False) -> Json:
+                 outlives_close: bool = False, *, is_long: bool = False) -> Json:
         """Asks one replica, and waits up to `limit` seconds. Returns its answer, or a failure, which has a `code`."""
         try:
-            request = self._request(url, method, path, body, limit, outlives_close)
+            request = self._request(url, method, path, body, limit, outlives_close, is_long=is_long)
             with request as response, _network(url):
                 return _parse(url, response)
         except QuartetError as error:
@@ -641,6 +820,7 @@ class Client:
     def _events(self, query: Json, after: str | None) -> Generator[Json, None, None]:
         """Yields the events of a watch. Once it has begun, it outlasts any outage."""
         url, deadline = self._url, time.monotonic() + self.timeout
+        failures = _Failures(self.urls)
         while not self._closed:
             refusal = self._refusal()
             if refusal and deadline != math.inf:
@@ -648,7 +828,10 @@ class Client:
             has_served = False
             try:
                 for event in self._stream(url, _path("/watch", after=after, **query)):
+                    if deadline != math.inf:
+                        self._url = url
                     after, deadline, has_served = event["next"], math.inf, True
+                    failures = _Failures(self.urls)
                     yield event
                     # Leave a replica that is cut off only for one that is not, because a move may cause a reset.
                     others = (each for each in self.urls if each != url)
@@ -659,8 +842,9 @@ class Client:
                 if is_late:
                     self._url = self._after(url)
                     self._suspect_outage()
-                if is_late or not _is_temporary(error.failure):
-                    raise QuartetError({**error.failure, "definite": True}) from None
+                failure = failures.judge(url, error.failure)
+                if is_late or not _is_temporary(failure):
+                    raise QuartetError({**failure, "definite": True}) from None
                 # Stay with a healthy replica, which may have ended the stream only because the program was slow.
                 if has_served and not self._closed and self._has_majority(url):
                     continue
@@ -671,8 +855,8 @@ class Client:
 
     def _stream(self, url: str, path: str) -> Iterator[Json]:
         """Yields the events of one replica, which sends one at least every four seconds."""
-        limit = 4 + self.timeout / 4
-        with self._request(url, "GET", self._root + path, None, limit) as response:
+        body_limit = 4 + self.timeout / 4
+        with self._request(url, "GET", self._root + path, None, self._patience, body_limit=body_limit) as response:
             while True:
                 with _network(url):
                     if response.status != 200:
@@ -693,25 +877,21 @@ class Client:
 
     @contextmanager
     def _request(self, url: str, method: str, path: str, body: Json | None, limit: float,
-                 outlives_close: bool = False) -> Iterator[HTTPResponse]:
-        """Sends a request. A failure to send is definite, because a replica runs only a complete request."""
+                 outlives_close: bool = False, *, is_long: bool = False,
+                 body_limit: float | None = None) -> Iterator[HTTPResponse]:
+        """Sends a request. A failure to send is definite, because a replica runs only a complete request.
+
+        `is_long` says that a healthy replica may take all of `limit`. `body_limit` replaces `limit` for the body.
+        """
         data = None if body is None else json.dumps(_present(body), ensure_ascii=False, allow_nan=False).encode()
         idle = self._idle.setdefault((os.getpid(), url), [])
         connection: Any = _take_open(idle)
-        parts = urlsplit(url)
         sock: Any = None
         is_reusable = False
+        answered = threading.Event() if is_long else None
         try:
             if connection is None:
-                host, is_tls = parts.netloc, parts.scheme == "https"
-                connection = HTTPSConnection(host, context=self._tls) if is_tls else HTTPConnection(host)
-                connection.timeout = min(limit, max(self.timeout / 4, 1))
-                # Read the secrets first. Otherwise a restarted replica's secret could go to whoever had its port.
-                secrets = {} if "Authorization" in self._headers else _port_secrets(url)
-                with _network(url, definite=True):
-                    connection.connect()
-                    connection.peer = connection.sock.getpeername()[0]
-                connection.secret = secrets.get(connection.peer, {})
+                connection = self._connect(url, min(limit, self._patience))
             sock = connection.sock
             self._busy[sock] = os.getpid()
             # Check for a `close` now, because one that came before the line above has not shut this socket down.
@@ -719,9 +899,13 @@ class Client:
                 raise QuartetError(_failure("connection_lost", f"{url}: the client is closed"))
             with _network(url, definite=True):
                 sock.settimeout(limit)
-                connection.request(method, parts.path.rstrip("/") + path, data, {**self._headers, **connection.secret})
+                connection.request(method, _target(url, path), data, {**self._headers, **connection.secret})
+            if answered:
+                threading.Thread(target=self._break_if_frozen, args=(url, sock, answered), daemon=True).start()
             with _network(url):
                 response = connection.getresponse()
+                if body_limit is not None and not response.isclosed():
+                    sock.settimeout(body_limit)
             with response:
                 lacks_secret = response.status == 401 and "Authorization" not in self._headers
                 if lacks_secret and _port_secrets(url).get(connection.peer, {}) != connection.secret:
@@ -730,18 +914,53 @@ class Client:
                 # Reuse a connection only after its whole answer. Otherwise the next call could get this one's.
                 is_reusable = response.isclosed() and not response.will_close and not self._closed
         finally:
+            if answered:
+                answered.set()
             self._busy.pop(sock, None)
             if is_reusable:
                 idle.append(connection)
             elif connection is not None:
                 connection.close()
 
+    def _break_if_frozen(self, url: str, sock: socket.socket, answered: threading.Event) -> None:
+        """Ends the wait for a long request once its replica no longer answers others."""
+        while not answered.wait(self._patience):
+            health = self._attempt(url, "GET", "/healthz", None, self._patience)
+            if health.get("code") == "connection_lost" and not answered.is_set():
+                with suppress(OSError):
+                    socket.socket.shutdown(sock, socket.SHUT_RDWR)
+
+    def _connect(self, url: str, limit: float) -> HTTPConnection:
+        """Opens a connection over which the client's credentials may be sent."""
+        parts = urlsplit(url)
+        is_tls = parts.scheme == "https"
+        # Make a new context if gevent has replaced its class since, as in a worker of gunicorn --preload.
+        if is_tls and not isinstance(self._tls, ssl.SSLContext):
+            self._tls = _tls_context(self._ca_file)
+        connection: Any = HTTPSConnection(parts.netloc, context=self._tls) if is_tls else HTTPConnection(parts.netloc)
+        connection.timeout = limit
+        # Read the secrets first. Otherwise a restarted replica's secret could go to whoever had its port.
+        secrets = {} if "Authorization" in self._headers else _port_secrets(url)
+        try:
+            with _network(url, definite=True):
+                if self._has_secret and not is_tls and not _is_loopback(parts.hostname):
+                    _require_plain_replica(url, connection)
+                if not connection.sock:
+                    connection.connect()
+                connection.peer = cast(socket.socket, connection.sock).getpeername()[0]
+        except BaseException:
+            connection.close()
+            raise
+        connection.secret = secrets.get(connection.peer, {})
+        return cast(HTTPConnection, connection)
+
 
 class Cache(Mapping[str, str]):
     """The keys with a prefix, and their values, in the memory of each process that reads them.
 
     The first read in a process waits until all keys are loaded, or raises. Later reads never wait: during an outage
-    they return the last known values. A lasting error, such as a revoked token, makes reads raise.
+    they return the last known values that have not expired. A lasting error, such as a revoked token, makes reads
+    raise.
     """
 
     def __init__(self, client: Client, prefix: str) -> None:
@@ -749,25 +968,29 @@ class Cache(Mapping[str, str]):
         self._prefix = prefix
 
     def __getitem__(self, key: str) -> str:
-        with self._entries() as entries:
-            return cast(str, entries[key].value)
+        with self._loaded() as copy:
+            entry = copy.entry(key)
+        if entry.value is None:
+            raise KeyError(key)
+        return entry.value
 
     def __contains__(self, key: object) -> bool:
-        with self._entries() as entries:
-            return key in entries
+        with self._loaded() as copy:
+            return bool(copy.entry(key).values)
 
     def __len__(self) -> int:
-        with self._entries() as entries:
-            return len(entries)
+        with self._loaded() as copy:
+            return len(copy.keys())
 
     def __iter__(self) -> Iterator[str]:
-        with self._entries() as entries:
-            return iter(list(entries))
+        with self._loaded() as copy:
+            return iter(list(copy.keys()))
 
     def copy(self) -> dict[str, str]:
         """All keys and values as of one moment."""
-        with self._entries() as entries:
-            return {key: entry.value for key, entry in entries.items() if entry.value is not None}
+        with self._loaded() as copy:
+            entries = map(copy.entry, copy.entries or ())
+            return {cast(str, entry.key): entry.value for entry in entries if entry.value is not None}
 
     def items(self) -> ItemsView[str, str]:
         return self.copy().items()
@@ -776,13 +999,18 @@ class Cache(Mapping[str, str]):
         return self.copy().values()
 
     @contextmanager
-    def _entries(self) -> Iterator[dict[Any, Entry]]:
-        """The entries, which do not change during the block."""
+    def _loaded(self) -> Iterator[_Copy]:
+        """The copy of this process, which has entries, and does not change during the block."""
         # Each process loads a copy of its own, because a fork inherits the entries, but not the thread that updates
         # them. By the time of the child's first read, they could have any age.
         client, name = self._client, (os.getpid(), self._prefix)
         copy = client._copies.get(name) or client._copies.setdefault(name, _Copy())
+        # Load the keys again if the thread has had no chance to follow them. The old ones serve in an outage.
+        if time.monotonic() - copy.loaded > 1 and _stops_idle_threads():
+            copy = client._copies[name] = copy.successor()
         with copy.changed:
+            # If old entries stand in, wait in full only once, so that an outage does not stall every read.
+            patience = client.timeout if copy.stop is None or copy.entries is None else 0.1
             if copy.stop is None:
                 # Give the thread a client of its own, and close that when this one is collected. Otherwise each task
                 # of a process pool, which gets a new copy of the client, would leave a thread and a watch behind.
@@ -791,14 +1019,14 @@ class Cache(Mapping[str, str]):
                 copy.stop = weakref.finalize(client, follower.close)
                 if client._closed:
                     follower.close()
-            if not copy.changed.wait_for(lambda: copy.is_settled() or client._refusal(), client.timeout):
+            if not copy.changed.wait_for(lambda: copy.is_settled() or client._refusal(), patience):
                 client._suspect_outage()
             if client._closed:
                 raise QuartetError(_CLOSED)
             if copy.entries is None:
                 late = _failure("timeout", f"the keys with the prefix {self._prefix!r} have not been loaded yet")
                 raise QuartetError(copy.failure or client._refusal() or late)
-            yield copy.entries
+            yield copy
 
 
 class _Copy:
@@ -807,43 +1035,77 @@ class _Copy:
     def __init__(self) -> None:
         self.changed = threading.Condition()
         self.stop: Callable[[], object] | None = None  # ends the watch; None until that has started
-        self.entries: dict[Any, Entry] | None = None  # None before the first load, and after a lasting error
+        # The values of each key, and when they expire. None before the first load, and after a lasting error.
+        self.entries: dict[Any, list[tuple[str, float]]] | None = None
+        self.order: _Order | None = None  # has the replicas' clock; None until a value has a TTL
+        self.loaded = math.inf  # when the first load of this copy has ended
         self.failure: Json | None = None  # why the last watch has ended
+
+    def successor(self) -> _Copy:
+        """Ends the watch. Returns a new copy, which shows the present entries until it is loaded."""
+        copy = _Copy()
+        copy.entries, copy.order = shallow_copy(self.entries), self.order
+        if self.stop is not None:
+            self.stop()
+        return copy
 
     def is_settled(self) -> bool:
         """Whether a read has no reason to wait."""
-        return self.entries is not None or (self.failure is not None and not _is_temporary(self.failure))
+        has_loaded = self.entries is not None and self.loaded != math.inf
+        return has_loaded or (self.failure is not None and not _is_temporary(self.failure))
+
+    def entry(self, key: Any) -> Entry:
+        """A key without its expired values, whose end the watch cannot report during an outage."""
+        now_ms = self.order.wall_ms() if self.order else 0
+        values = [value for value, expires_ms in (self.entries or {}).get(key, ()) if expires_ms > now_ms]
+        return Entry(key, values, None, None, None, False)
+
+    def keys(self) -> Collection[Any]:
+        entries = self.entries or {}
+        if self.order is None:
+            return entries
+        now_ms = self.order.wall_ms()
+        return [key for key, values in entries.items() if any(expires_ms > now_ms for _, expires_ms in values)]
 
     def follow(self, client: Client, prefix: str) -> None:
         """Watches until the client is closed. Tries again even after a lasting error, whose cause may get fixed."""
         while True:
             try:
-                self._apply(client._events({"prefix": prefix or None}, "0"))
+                self._apply(client, client._events({"prefix": prefix or None}, "0"))
                 failure = _CLOSED
             except QuartetError as error:
                 failure = error.failure
             except Exception as error:
                 failure = _failure("internal", f"the watch of the cache has failed: {error!r}")
             with self.changed:
-                self.entries, self.failure = None, failure
+                self.failure = failure
+                if not _is_temporary(failure):
+                    self.entries = None
                 self.changed.notify_all()
             if failure is _CLOSED:
                 return
             time.sleep(0.1 if _is_temporary(failure) else 1)
 
-    def _apply(self, events: Iterator[Json]) -> None:
-        entries: dict[Any, Entry] = {}
+    def _apply(self, client: Client, events: Iterator[Json]) -> None:
+        entries: dict[Any, list[tuple[str, float]]] = {}
         for event in events:
             # List the current values into a new dictionary, which readers get only once it is complete.
             if event.get("reset"):
                 entries = {}
+            changes = [(change["key"], _expiring_values(change)) for change in event["changes"]]
+            # Expire values by the replicas' clock, because this machine's may be wrong.
+            if self.order or any(expires_ms != math.inf for _, values in changes for _, expires_ms in values):
+                with suppress(QuartetError):
+                    client._read_clock()
+                self.order = _Order.of(client)
             with self.changed:
-                for change in event["changes"]:
-                    entry = entries[change["key"]] = Entry(change["key"], *_state_of(change))
-                    if not entry.values:
-                        del entries[entry.key]
+                for key, values in changes:
+                    entries[key] = values
+                    if not values:
+                        del entries[key]
                 if event["next"] != "0":
                     self.entries, self.failure = entries, None
+                    self.loaded = min(self.loaded, time.monotonic())
                     self.changed.notify_all()
 
 
@@ -876,8 +1138,7 @@ class Lock:
         return self._lost
 
     def _age(self) -> float:
-        steady, wall = _clocks()
-        return float(max(steady - self._state[0], wall - self._state[1] - _STEP_MAX))
+        return _seconds_since((self._state[0], self._state[1]))
 
     def _renew(self, time_left: float) -> None:
         asked = _clocks()
@@ -988,6 +1249,124 @@ class _Name:
                 self.open.discard(sequences[0])
 
 
+@dataclass(frozen=True, eq=False)
+class _Fence:
+    """Holds back the later writes of the keys whose write has ended with an unknown outcome."""
+
+    stamp: int = 0  # in an eventual keyspace: the write's `deadline_stamp`
+    until: float = 0  # and when the replicas' clock has passed that stamp
+    name: _Name | None = None  # in a strong keyspace: the write's name
+    sequence: int = 0  # and its number
+
+    def is_over(self) -> bool:
+        if self.name is None:
+            return time.monotonic() >= self.until
+        # Wait for older writes that are still open, because `acked_below` cannot pass them.
+        return min(self.name.open.copy(), default=math.inf) > self.sequence
+
+
+class _Order:
+    """What a process needs so that its writes to a keyspace win over those that have ended before they began."""
+
+    by_cluster: dict[tuple[int, tuple[str, ...], str], _Order] = {}
+
+    def __init__(self) -> None:
+        self.fences: dict[_Fence, list[str]] = {}  # with their keys
+        self.after = 0  # the greatest stamp of a fence that was lifted
+        self.asked = (-math.inf, -math.inf)  # when the replicas were last asked for their clock
+        self._reading: tuple[int, tuple[float, float]] | None = None  # their latest stamp, and when it arrived
+        self._wall: tuple[int, tuple[float, float]] | None = None  # likewise their wall clock, in milliseconds
+
+    @classmethod
+    def of(cls, client: Client) -> _Order:
+        cluster = (os.getpid(), client.urls, client.keyspace)
+        return cls.by_cluster.get(cluster) or cls.by_cluster.setdefault(cluster, cls())
+
+    def on_clock(self, stamp: int) -> None:
+        self._reading = stamp, _clocks()
+
+    def on_answer(self, answer: Json) -> None:
+        """Called with the answer to `/v1/clock`."""
+        self.asked = _clocks()
+        if "clock_stamp" in answer:
+            self.on_clock(answer["clock_stamp"])
+            self._wall = answer["clock_stamp"] // _STAMPS_PER_MS - answer.get("stamps_ahead_ms", 0), self.asked
+
+    def wall_ms(self) -> float:
+        """The replicas' time in milliseconds since 1970, or this machine's until they have shown theirs."""
+        if self._wall is None:
+            return time.time() * 1000
+        wall_ms, arrived = self._wall
+        return wall_ms + _seconds_since(arrived) * 1000
+
+    def deadline_in(self, seconds: float) -> _Fence:
+        """The deadline of an eventual write. Without a clock it has passed, so that the refusal shows the clock."""
+        if self._reading is None:
+            return _Fence()
+        stamp, arrived = self._reading
+        now = max(stamp + int(_seconds_since(arrived) * 1000) * _STAMPS_PER_MS, self.after)
+        return _Fence(now + int(seconds * 1000) * _STAMPS_PER_MS, time.monotonic() + seconds)
+
+    def stamped(self, request: Json, deadline: _Fence) -> Json:
+        if request["op"] == "get":
+            return request
+        return {**request, "after_stamp": self.after or None, "deadline_stamp": deadline.stamp}
+
+    @contextmanager
+    def fencing(self, requests: list[Json], fence: _Fence) -> Iterator[list[Json]]:
+        """Sets the fence for each write with an unknown outcome, or without an answer in the list after the block."""
+        answers: list[Json] = []
+        try:
+            yield answers
+        finally:
+            outcomes = itertools.zip_longest(requests, answers, fillvalue={"definite": False})
+            keys = [str(request["key"]) for request, answer in outcomes
+                    if request["op"] != "get" and not answer.get("definite", True)]
+            if keys:
+                self.fences[fence] = keys
+
+
+class _Failures:
+    """The last failure of each replica during one call, which decide whether a refusal of the token is final.
+
+    A replica that was cut off may not know a new token yet. A revoked one is refused by a majority.
+    """
+
+    def __init__(self, urls: tuple[str, ...]) -> None:
+        self._count = len(set(urls))
+        self._by_url: dict[str, Json] = {}
+
+    def judge(self, url: str, answer: Json) -> Json:
+        """Notes an answer. Returns the one that says best why the call has failed so far, and whether it may go on."""
+        if answer.get("code") != "unauthorized" and not _is_temporary(answer):
+            return answer
+        self._by_url[url] = answer
+        refusals = [each for each in self._by_url.values() if each["code"] == "unauthorized"]
+        if not refusals or answer["code"] not in ("unauthorized", "connection_lost"):
+            return answer
+        if len(self._by_url) == self._count and 2 * len(refusals) > self._count:
+            return refusals[-1]
+        # Prefer the failure of a replica that has accepted the token, because the token is then not the cause.
+        others = (each for each in self._by_url.values() if each["code"] not in ("unauthorized", "connection_lost"))
+        return next(others, {**refusals[-1], "elsewhere": True})
+
+
+def _require_plain_replica(url: str, connection: HTTPConnection) -> None:
+    """Raises unless a request without the secret shows a replica that serves connections without TLS."""
+    connection.request("GET", _target(url, "/peers"))
+    answer = _parse(url, connection.getresponse())
+    if answer.get("code") == "unauthorized" or "peers" in answer:
+        return
+    failure = answer if "code" in answer else _failure("internal", f"{url}: this is not the HTTP address of a replica")
+    raise QuartetError({**failure, "definite": True})
+
+
+def _stops_idle_threads() -> bool:
+    """Whether this is uWSGI without `enable-threads`, where threads run only while a request is served."""
+    uwsgi = sys.modules.get("uwsgi")
+    return not getattr(uwsgi, "has_threads", True) and "gevent" not in getattr(uwsgi, "opt", {})
+
+
 @contextmanager
 def _network(url: str, *, definite: bool = False) -> Iterator[None]:
     """Turns the errors of a socket into `connection_lost`."""
@@ -1015,11 +1394,15 @@ def _is_from_signal_handler(error: BaseException) -> bool:
     return False
 
 
+def _is_loopback(host: str | None) -> bool:
+    return re.fullmatch(r"localhost|::1|127(\.\d+){3}", host or "") is not None
+
+
 def _port_secrets(url: str) -> dict[str, dict[str, bytes]]:
     """The header that this account's private local replica at a URL accepts until it stops, by IP address."""
     parts, get = urlsplit(url), os.environ.get
     name = parts.hostname or ""
-    if not re.fullmatch(r"localhost|::1|127(\.\d+){3}", name):
+    if not _is_loopback(name):
         return {}
     usual = get("LOCALAPPDATA", "") if os.name == "nt" else os.path.expanduser("~/.local/state")
     roots = [os.path.join(base, "quartet") for base in (get("XDG_STATE_HOME", ""), usual) if os.path.isabs(base)][:1]
@@ -1102,7 +1485,7 @@ def _parts_of(requests: list[Json]) -> Iterator[list[int]]:
     turns: dict[int, list[int]] = {}  # the first request for each key, the second for each key, and so on
     seen: Counter[str] = Counter()
     for at, request in enumerate(requests):
-        key = str(request["key"]).lstrip("0")  # the byte keys 7 and "007" are the same
+        key = _plain(request["key"])
         turns.setdefault(seen[key], []).append(at)
         seen[key] += 1
     for turn in turns.values():
@@ -1117,6 +1500,18 @@ def _parts_of(requests: list[Json]) -> Iterator[list[int]]:
             part.append(at)
             room -= size
         yield part
+
+
+def _plain(key: Key) -> str:
+    """The same text for all spellings of a key, such as the byte keys 7 and "007"."""
+    return str(key).lstrip("0")
+
+
+def _raise_first(answers: list[Json]) -> None:
+    """Raises the first failure of these writes. It is definite only if none of them may have happened."""
+    for answer in answers:
+        if answer.get("code") not in (None, "not_found"):
+            raise _error_of({**answer, "definite": all(each.get("definite", False) for each in answers)})
 
 
 def _result_of(request: Json, answer: Json) -> Json:
@@ -1138,6 +1533,12 @@ def _state_of(answer: Json) -> tuple[list[str], int | None, int | None, str | No
     return values, version.get("stamp"), version.get("expires_ms"), answer.get("context"), is_stale
 
 
+def _expiring_values(change: Json) -> list[tuple[str, float]]:
+    """The values of a key, each with the time at which it expires."""
+    siblings = change.get("siblings") or [{**change, **change.get("version", {})}]
+    return [(each["value"], each.get("expires_ms", math.inf)) for each in siblings if "value" in each]
+
+
 def _error_of(failure: Json) -> QuartetError:
     return QuartetError(failure) if failure["definite"] else OutcomeUnknown(failure)
 
@@ -1155,6 +1556,15 @@ def _clocks() -> tuple[float, float]:
     if sys.platform == "linux":
         return time.clock_gettime(time.CLOCK_BOOTTIME), time.time()
     return time.monotonic(), time.time()
+
+
+def _seconds_since(clocks: tuple[float, float]) -> float:
+    steady, wall = _clocks()
+    return max(steady - clocks[0], wall - clocks[1] - _STEP_MAX)
+
+
+def _target(url: str, path: str) -> str:
+    return urlsplit(url).path.rstrip("/") + path
 
 
 def _path(path: str, **query: object) -> str:
@@ -1321,5 +1731,5 @@ def _check_url(name: str, url: str, token: str, has_authority: bool) -> None:
         return
     if has_authority:
         raise ValueError(f"ca_file applies only to https, but {name} begins with http://")
-    if token.startswith("quartet-token.") and not re.fullmatch(r"localhost|127(\.\d+){3}|::1", host):
+    if token.startswith("quartet-token.") and not _is_loopback(host):
         raise ValueError(f"a token is sent to another machine only over https, but {name} begins with http://")

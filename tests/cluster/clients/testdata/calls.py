@@ -4,6 +4,7 @@ import enum
 import functools
 import gc
 import http.client
+import itertools
 import json
 import multiprocessing
 import os
@@ -40,6 +41,8 @@ class Relay(ThreadingHTTPServer):
     def __init__(self, plan=lambda path, body: None):
         super().__init__(("127.0.0.1", 0), Relayed)
         self.plan, self.requests, self.connections = plan, [], []
+        self.authorizations = []
+        self.held = []  # functions that deliver the requests whose action was "hold"
         self.url = f"http://127.0.0.1:{self.server_port}"
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -63,11 +66,16 @@ class Relayed(BaseHTTPRequestHandler):
         data = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         request = (urlsplit(self.path).path, json.loads(data or "{}"))
         self.server.requests.append(request)
+        self.server.authorizations.append(self.headers["Authorization"])
         action = self.server.plan(*request)
         if isinstance(action, tuple):
             return self.answer(*action)
         replica = http.client.HTTPConnection(urlsplit(URL).netloc)
-        replica.request(self.command, self.path, data, {"Content-Type": "application/json"})
+        send = functools.partial(replica.request, self.command, self.path, data, {"Content-Type": "application/json"})
+        if action == "hold":
+            self.close_connection = True
+            return self.server.held.append(lambda: [send(), replica.getresponse().read(), replica.close()])
+        send()
         response = replica.getresponse()
         if action == "lose the answer":
             self.close_connection = True
@@ -96,6 +104,23 @@ def at(ending, action, times=1):
     """A plan for the first requests whose path has this ending."""
     actions = iter([action] * times)
     return lambda path, _: next(actions, None) if path.endswith(ending) else None
+
+
+def holding(is_held):
+    """A relay that keeps the requests for which `is_held(path, text)` is true, and breaks their connections."""
+    return Relay(lambda path, body: "hold" if is_held(path, json.dumps(body)) else None)
+
+
+def deliver(relay):
+    assert relay.held, "no request was held"
+    while relay.held:
+        relay.held.pop()()
+
+
+@contextmanager
+def frozen_replica():
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        yield f"http://127.0.0.1:{silent.getsockname()[1]}"
 
 
 def until(condition):
@@ -355,7 +380,36 @@ class Arguments(Case):
                 self.assertNotIn("hidden", f"{caught.exception} {caught.exception.__context__}")
 
 
+class Secrets(Case):
+    def get_from_another_machine(self, relay):
+        """Reads with a secret from a host name that is not loopback, but resolves to the relay."""
+        resolve = socket.getaddrinfo
+        with mock.patch("socket.getaddrinfo", lambda host, *rest: resolve(host.replace("lab1.invalid", "127.0.0.1"), *rest)):
+            return Client(f"http://lab1.invalid:{relay.server_port}", "main", token="chosen", timeout=1).get(self.key)
+
+    def test_secret_goes_neither_to_a_replica_that_requires_tls_nor_to_another_server(self):
+        for answer in (refusal(403, "forbidden"), (200, b"{}"), (401, b"<h1>Who are you?</h1>"), (502, b"")):
+            relay = Relay(lambda *_: answer)
+            self.assertRaises(QuartetError, self.get_from_another_machine, relay)
+            self.assertEqual(set(relay.authorizations), {None})
+
+    def test_secret_goes_to_a_replica_without_tls(self):
+        relay = Relay(at("/peers", refusal(401, "unauthorized")))
+        self.assertIsNone(self.get_from_another_machine(relay))
+        self.assertEqual(relay.authorizations, [None, "Bearer chosen"])
+
+
 class EverydayCalls(Case):
+    def test_count_and_delete_prefix_cover_many_pages(self):
+        for kv in (self.main, self.ledger, self.carts):
+            kv.batch(puts(f"{self.key}/{n}" for n in range(1100)))
+            self.assertEqual((kv.count(self.key), kv.delete_prefix(self.key), kv.count(self.key)), (1100, 1100, 0))
+
+    def test_concurrent_calls_of_expire_succeed(self):
+        self.ledger.put(self.key, "v")
+        with ThreadPoolExecutor(8) as pool:
+            self.assertTrue(all(pool.map(lambda _: self.ledger.expire(self.key, 600), range(40))))
+
     def test_ranges(self):
         keys = [f"{self.key}/{n:03}" for n in range(600)]
         for kv in (self.main, self.ledger):
@@ -497,6 +551,22 @@ class Caches(Case):
         self.ledger.close()
         self.fails_with("closed", cache.get, b)
 
+    def test_values_expire_during_an_outage_by_the_clock_of_the_replicas(self):
+        def values(*expiries):
+            return [{"value": str(each), "stamp": 1, "expires_ms": each * 1000} for each in expiries]
+
+        changes = [{"key": key, "value": each[0]["value"], "version": each[0], **({"siblings": each} if each[1:] else {})}
+                   for key, each in {"short": values(1100), "long": values(9000), "both": values(1100, 9000)}.items()]
+        stream = f"data: {json.dumps({'reset': True, 'changes': changes, 'next': '1.a'})}\n\n"
+        answers = iter([(200, stream.encode()), (200, b'{"clock_stamp":%d}' % (1000 * 1000 * 2048))])
+        with Client(Relay(lambda *_: next(answers, (502, b""))).url, "carts") as kv:
+            cache = kv.cache()
+            self.assertEqual((cache["short"], len(cache)), ("1100", 3))
+            later = [each + 200 for each in quartet._clocks()]
+            with mock.patch("quartet._clocks", lambda: later):
+                self.assertEqual((cache.get("short"), "short" in cache, len(cache)), (None, False, 2))
+                self.assertEqual((list(cache), cache.copy()), (["long", "both"], {"long": "9000", "both": "9000"}))
+
     def test_cache_leaves_a_silent_replica(self):
         self.main.put(self.key, "v")
         with socket.create_server(("127.0.0.1", 0)) as silent:
@@ -622,14 +692,14 @@ class Failover(Case):
 
     def test_eventual_write_is_not_repeated(self):
         for action in ("lose the answer", (502, b"<h1>Bad Gateway</h1>")):
-            relay = Relay(at("/keys", action))
+            relay = Relay(at("/batch", action))
             kv = Client([relay.url, URL], "carts")
             self.assertRaises(OutcomeUnknown, kv.put, self.key, "once")
             self.assertEqual(kv.read(self.key).values, ["once"])
-            self.assertEqual(len(relay.bodies("/keys")), 1)
+            self.assertEqual(len(relay.bodies("/batch")), 1)
 
     def test_refused_write_and_lost_read_are_repeated(self):
-        Client([Relay(at("/keys", refusal(503, "unavailable"))).url, URL], "carts").put(self.key, "v")
+        Client([Relay(at("/batch", refusal(503, "unavailable"))).url, URL], "carts").put(self.key, "v")
         self.assertEqual(Client([Relay(at("/keys", "lose the answer")).url, URL], "carts").get(self.key), "v")
 
     def test_refusal_after_a_lost_answer_is_no_proof(self):
@@ -692,6 +762,151 @@ class Failover(Case):
         quartet._Name.of(kv).used -= 61
         self.assertEqual(kv.increment(self.key), 2)
         self.assertEqual(len({body["client"] for body in relay.bodies("/register")}), 3)
+
+
+class OtherReplicas(Case):
+    def calls(self):
+        """Each kind of call, with its keyspace and its result."""
+        def locked(kv):
+            with kv.lock(self.key):
+                return True
+
+        for kv in (self.main, self.ledger):
+            kv.put(self.key, "v")
+        yield "ledger", lambda kv: kv.expire(self.key, 600), True
+        yield "ledger", lambda kv: kv.update(self.key, str), "v"
+        yield "ledger", locked, True
+        for name in ("main", "ledger"):
+            yield name, lambda kv: kv.get(self.key), "v"
+            yield name, lambda kv: kv.count(self.key), 1
+            yield name, lambda kv: next(kv.watch(self.key, after="0")).value, "v"
+            yield name, lambda kv: kv.cache(self.key)[self.key], "v"
+            yield name, lambda kv: kv.put(self.key, "v"), None
+            yield name, lambda kv: kv.delete_prefix(self.key), 1
+
+    def go_on_after(self, first):
+        for at, (keyspace, call, expected) in enumerate(self.calls()):
+            # Spell the URL differently each time, because the clients of one cluster share what they have learnt.
+            with self.subTest(at=at), Client([first + "/" * at, URL], keyspace, timeout=4) as kv:
+                self.assertEqual(call(kv), expected)
+
+    def test_every_call_leaves_a_replica_that_lacks_the_token(self):
+        self.go_on_after(Relay(lambda *_: refusal(401, "unauthorized")).url)
+
+    def test_every_call_leaves_a_frozen_replica(self):
+        with frozen_replica() as frozen:
+            self.go_on_after(frozen)
+
+    def test_wait_for_a_lock_leaves_a_replica_that_freezes(self):
+        thawed = threading.Event()
+        self.addCleanup(thawed.set)
+        actions = iter([refusal(409, "conflict")])
+        relay = Relay(lambda *_: next(actions, None) or thawed.wait())
+        begun = time.monotonic()
+        with Client([relay.url, URL], "ledger", timeout=4).lock(self.key):
+            self.assertLess(time.monotonic() - begun, 30)
+
+    def test_refusal_of_a_token_is_final_once_all_were_asked_and_most_refuse(self):
+        refusing = [Relay(lambda *_: refusal(401, "unauthorized")).url for _ in range(2)]
+        self.assertIsNone(Client([*refusing, URL], "ledger").get(self.key))
+        kv = Client([*refusing, Relay(lambda *_: (502, b"")).url], "ledger", timeout=600)
+        for call in (lambda: kv.get(self.key), kv.watch, lambda: len(kv.cache())):
+            self.fails_with("unauthorized", call)
+        leaderless = Relay(lambda *_: refusal(503, "no_leader")).url
+        self.fails_with("no_leader", Client([leaderless, refusing[0]], "ledger", timeout=0.5).get, self.key)
+
+    def test_cache_keeps_its_values_while_only_a_minority_refuses_the_token(self):
+        streams = iter([(200, event("1.a", "a", reset=True).encode())])
+        down = Relay(lambda *_: next(streams, (502, b"")))
+        refusing = Relay(lambda *_: refusal(401, "unauthorized"))
+        with Client([down.url, refusing.url], "main") as kv:
+            cache = kv.cache()
+            until(lambda: self.assertEqual(cache["a"], "a") or len(refusing.requests) > 2)
+
+
+class LateWrites(Case):
+    def test_no_write_undoes_the_next(self):
+        firsts = {
+            "put": lambda kv, key: kv.put(key, "late"),
+            "delete": lambda kv, key: kv.delete(key),
+            "batch": lambda kv, key: kv.batch(puts([key], "late")),
+            "delete_prefix": lambda kv, key: kv.delete_prefix(key),
+            "expire": lambda kv, key: kv.expire(key, 0.001),
+        }
+        is_holding = False
+        relay = holding(lambda path, text: is_holding and not path.endswith(("/keys", "/clock", "/register")))
+        for keyspace, name in itertools.product(("main", "carts", "ledger"), firsts):
+            if name == "expire" and keyspace != "ledger":
+                continue
+            with self.subTest(keyspace=keyspace, first=name):
+                kv, key = Client(relay.url, keyspace, timeout=1), f"{self.key}/{name}/"
+                until(lambda: kv.put(key, "first") is None)
+                is_holding = True
+                self.assertRaises(OutcomeUnknown, firsts[name], kv, key)
+                is_holding, kv.timeout = False, 60
+                # Take a new name, as after a minute without writes.
+                quartet._Name.of(kv).used -= 61
+                kv.put(key, "next", context=kv.read(key).context)
+                deliver(relay)
+                time.sleep(0.002)
+                self.assertEqual(kv.read(key).values, ["next"])
+
+    def test_late_put_does_not_outlast_delete_prefix(self):
+        for keyspace in ("main", "ledger"):
+            relay = holding(lambda _, text: '"late"' in text)
+            kv = Client(relay.url, keyspace, timeout=1)
+            self.assertRaises(OutcomeUnknown, kv.put, self.key, "late")
+            kv.timeout = 60
+            self.assertEqual(kv.delete_prefix(self.key), 0)
+            deliver(relay)
+            self.assertIsNone(kv.get(self.key))
+
+    def test_strong_write_waits_for_an_older_open_one_only_on_the_fenced_key(self):
+        go_on = threading.Event()
+        self.addCleanup(go_on.set)
+        relay = holding(lambda _, text: '"late"' in text or ('"slow"' in text and not go_on.wait()))
+        hasty, patient = (Client(relay.url, "ledger", timeout=timeout) for timeout in (1, 600))
+        with ThreadPoolExecutor(1) as pool:
+            slow = pool.submit(patient.put, f"{self.key}/other", "slow")
+            until(lambda: relay.bodies("/txn"))
+            try:
+                self.assertRaises(OutcomeUnknown, hasty.put, self.key, "late")
+                patient.put(f"{self.key}/third", "v")
+                self.fails_with("timeout", hasty.put, self.key, "next")
+            finally:
+                go_on.set()
+            slow.result()
+        patient.put(self.key, "next")
+        deliver(relay)
+        self.assertEqual(patient.get(self.key), "next")
+
+    def test_interrupted_write_does_not_undo_the_next(self):
+        def interrupt(_, text):
+            if '"late"' in text:
+                signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+                return interrupted.wait()
+
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+        for keyspace in ("main", "ledger"):
+            interrupted, relay = threading.Event(), holding(interrupt)
+            kv = Client(relay.url, keyspace, timeout=60)
+            self.assertRaises(KeyboardInterrupt, kv.put, self.key, "late")
+            interrupted.set()
+            kv.put(self.key, "next")
+            until(lambda: relay.held)
+            deliver(relay)
+            self.assertEqual(kv.get(self.key), "next")
+
+    def test_write_that_has_missed_its_deadline_is_repeated(self):
+        relay = Relay(at("/clock", (200, b'{"clock_stamp":1}')))
+        Client(relay.url, "carts").put(self.key, "v")
+        self.assertEqual((len(relay.bodies("/batch")), self.carts.read(self.key).values), (2, ["v"]))
+
+    def test_replica_that_knows_no_bounds_gets_the_write_without_them(self):
+        refused = 200, b"[%s]" % refusal(400, "malformed_request")[1]
+        relay = Relay(lambda _, body: refused if "deadline_stamp" in json.dumps(body) else None)
+        Client(relay.url, "carts").put(self.key, "v")
+        self.assertEqual(self.carts.read(self.key).values, ["v"])
 
 
 class Locks(Case):
