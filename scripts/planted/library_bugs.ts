@@ -128,7 +128,11 @@ export const LIBRARY_BUGS = {
   renewal_waits_for_its_key: {
     test: BACKLOG_TEST,
     testName: "renewed behind",
-    changes: [{ file: "client/library/lease.ts", find: ', order: "none"', put: "" }],
+    changes: [{
+      file: "client/library/calls.ts",
+      find: 'purpose === "renew" ? "none" : "by key"',
+      put: '"by key"',
+    }],
   },
   lock_shortcut_ignores_log: {
     test: "tests/sim/library/free_lock_test.ts",

@@ -194,13 +194,15 @@ export class Call {
   hasSteps = false;
   /** Whether the call is a delete that will read its siblings first, if the keyspace has any. */
   readsSiblings = false;
-  /** Whether the call bypasses the window (the limit on calls in flight), as the requests of leases and watches do. */
+  /** Whether the call bypasses the window (the limit on calls in flight), as a watch does. */
   isUrgent = false;
 
   /** When the call, or its latest step, was answered. */
   answeredMs = -Infinity;
   /** When the call was last admitted to the window of calls in flight; infinite if it never was. */
   enteredMs = Infinity;
+  /** How long the call has waited before it was first admitted to that window. */
+  queuedMs = 0;
   /**
    * The length of the call's values, as counted towards the limit on data in flight (`window.ts`); undefined while the
    * call does not count towards that limit.
@@ -324,6 +326,11 @@ export class Call {
     const leftMs = Math.max(1, Math.round(this.leftMs(nowMs)));
     const usualMs = limits.attemptMs + (request.op === "put" ? largeWriteMs(request.value?.length ?? 0) : 0);
     return isRepeatable && leftMs >= 2 * usualMs ? usualMs : leftMs;
+  }
+
+  /** The time since the call began to wait in its queue. */
+  ageMs(nowMs: number): number {
+    return nowMs - this.#beganMs;
   }
 
   /** The time until the deadline. */

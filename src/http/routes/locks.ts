@@ -145,7 +145,7 @@ const grant: Action = async (place, name, { ttl, ttl_ms, wait = "0s" }, signal) 
 
 const renew: Action = async (place, name, { holder }) => {
   const lease = leaseOf(place, name, holder);
-  await lease.begin({}, { if: [lease.condition] });
+  await lease.begin({ purpose: "renew" }, { if: [lease.condition] });
   lease.stopRenewing();
   return { ttl_ms: lease.terms.ttlMs };
 };

@@ -4,17 +4,18 @@
  * see writes that are not yet acknowledged.
  * @module
  */
-import { type Condition, isWrite, type StrongRequest, type WireKey } from "../../../protocol/request.ts";
+import { type Condition, isWrite, type Transaction, type WireKey } from "../../../protocol/request.ts";
 import type { StrongAsked } from "../asked.ts";
 
 /** What a write does with one key. The key includes its keyspace. */
 export interface KeyUse {
   readonly key: string;
   readonly how: "changes" | "reads" | Condition;
+  /** If the write renews the key's lease, the value that it puts. */
+  readonly renews?: string;
 }
 
 interface Claimant {
-  readonly asked: StrongAsked;
   readonly keyUses: readonly KeyUse[];
 }
 
@@ -32,14 +33,13 @@ export class KeyClaims {
   }
 
   /** Whether a later request must stay behind one of these writes. */
-  holdsBack({ asked, keyUses }: Claimant): boolean {
-    const renewed = renewedValue(asked.request);
-    return keyUses.some(({ key, how }) => {
+  holdsBack({ keyUses }: Claimant): boolean {
+    return keyUses.some(({ key, how, renews }) => {
       if (this.#changed.has(key)) return true;
       const observers = how === "changes" ? this.#observed.get(key) ?? [] : [];
       // Let the renewal of a lease overtake the transactions that only test that the lease is still held.
       // Otherwise the lease could expire while its renewal waits behind them.
-      return observers.some((each) => renewed === undefined || !isLeaseGuard(each, renewed));
+      return observers.some((each) => renews === undefined || !isLeaseGuard(each, renews));
     });
   }
 }
@@ -47,31 +47,37 @@ export class KeyClaims {
 export function keyUsesOf({ request, keyspace, key }: StrongAsked): KeyUse[] {
   if (!isWrite(request)) return [];
   if (request.op !== "txn") return [{ key: `${keyspace.name} ${key}`, how: "changes" }];
-  const use = (given: WireKey, how: KeyUse["how"]): KeyUse[] => {
+  const use = (given: WireKey, how: KeyUse["how"], renews?: string): KeyUse[] => {
     const parsed = keyspace.parseKey(given);
-    return parsed.ok ? [{ key: `${keyspace.name} ${parsed.value}`, how }] : [];
+    return parsed.ok ? [{ key: `${keyspace.name} ${parsed.value}`, how, renews }] : [];
   };
+  const renews = isRenewal(request);
   return [
     ...request.if.flatMap((condition) => use(condition.key, condition)),
     ...[...request.then, ...request.else].flatMap((each) =>
-      use(each.key, each.op === "get" ? "reads" : "changes")
+      use(
+        each.key,
+        each.op === "get" ? "reads" : "changes",
+        renews && each.op === "put" ? each.value : undefined,
+      )
     ),
   ];
 }
 
 /**
- * If the request renews a lease, the value that it writes; otherwise undefined. A renewal is a transaction
- * that only puts one key with a TTL, on the condition that the key exists.
+ * Whether the request renews leases: it only puts keys with a TTL, each on the condition that the key exists. The
+ * library joins the renewals of a burst into one such transaction (`client/library/lease_writes.ts`).
  */
-function renewedValue(request: StrongRequest): string | undefined {
-  if (request.op !== "txn" || request.then.length !== 1 || request.else.length > 0) return undefined;
-  const put = request.then[0]!;
-  if (put.op !== "put" || put.ttl_ms === undefined) return undefined;
-  const provesExistence = (condition: Condition): boolean => {
-    if ("value" in condition) return condition.value === put.value;
-    return !("absent" in condition);
-  };
-  return request.if.some((each) => each.key === put.key && provesExistence(each)) ? put.value : undefined;
+function isRenewal(request: Transaction): boolean {
+  if (request.else.length > 0) return false;
+  return request.then.every((put) => {
+    if (put.op !== "put" || put.ttl_ms === undefined) return false;
+    const provesExistence = (condition: Condition): boolean => {
+      if ("value" in condition) return condition.value === put.value;
+      return !("absent" in condition);
+    };
+    return request.if.some((each) => each.key === put.key && provesExistence(each));
+  });
 }
 
 /**

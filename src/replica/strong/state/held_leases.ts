@@ -15,7 +15,7 @@
  */
 import type { LogEntry } from "../../../consensus/messages.ts";
 import type { Command, StoredValue } from "../../../messages/command.ts";
-import type { WireKey } from "../../../protocol/request.ts";
+import type { Operation, WireKey } from "../../../protocol/request.ts";
 import { type Stamp, wallMsOf } from "../../../versions/stamp.ts";
 import type { Core } from "../../core/core.ts";
 
@@ -37,6 +37,17 @@ export interface LeaseWrite {
   readonly stamp: Stamp;
   readonly expires: number;
   readonly leaseMs: number;
+  /** The stamp of the lease's first write, which tells it from other leases of the key. */
+  readonly leaseStamp: Stamp;
+}
+
+/** Whether `leasesIn` may find any. It allocates nothing, and so is cheap enough for a search of the log. */
+export function writesLease(command: Command | undefined): boolean {
+  return command?.op === "txn" && (command.then.some(isLeasePut) || command.else.some(isLeasePut));
+}
+
+function isLeasePut(operation: Operation): boolean {
+  return operation.op === "put" && operation.lease_ms !== undefined;
 }
 
 /** The leases that a command writes in either of its branches. */
@@ -45,7 +56,13 @@ export function leasesIn(command: Command | undefined): LeaseWrite[] {
   const { stamp } = command;
   return [...command.then, ...command.else].flatMap((put) => {
     if (put.op !== "put" || put.lease_ms === undefined || put.expires === undefined) return [];
-    return { key: put.key, stamp, expires: put.expires, leaseMs: put.lease_ms };
+    return {
+      key: put.key,
+      stamp,
+      expires: put.expires,
+      leaseMs: put.lease_ms,
+      leaseStamp: put.lease_stamp ?? stamp,
+    };
   });
 }
 
@@ -53,6 +70,7 @@ export function leasesIn(command: Command | undefined): LeaseWrite[] {
 export class HeldLeases {
   readonly #core: Pick<Core, "queue" | "config">;
   readonly #endsMs = new Map<WireKey, number>();
+  readonly #leaseStamps = new Map<WireKey, Stamp>();
   #begunMs = 0;
   /** The wall clock minus the monotonic clock, at `#begunMs`. */
   #firstOffsetMs = 0;
@@ -81,7 +99,8 @@ export class HeldLeases {
   }
 
   /** Starts the time of a lease that has just been applied. */
-  add({ key, expires, leaseMs }: LeaseWrite): void {
+  add({ key, expires, leaseMs, leaseStamp }: LeaseWrite): void {
+    this.#leaseStamps.set(key, leaseStamp);
     const { wallMs, monotonicMs } = this.#core.queue.now;
     // Follow a forward step once the log has a lease from after it, because all later leases are from after it too.
     // Otherwise the steady clock would stay behind for good, and limit nothing.
@@ -92,7 +111,14 @@ export class HeldLeases {
 
   /** Forgets the lease of a key that has changed, if it had one. */
   delete(key: WireKey): void {
-    if (this.#endsMs.size > 0) this.#endsMs.delete(key);
+    if (this.#endsMs.size === 0) return;
+    this.#endsMs.delete(key);
+    this.#leaseStamps.delete(key);
+  }
+
+  /** The `leaseStamp` of the key's lease; undefined if it has none, or this member has not seen its last write. */
+  leaseStampOf(key: WireKey): Stamp | undefined {
+    return this.#leaseStamps.get(key);
   }
 
   /** How long a value must not expire yet, whatever the wall clocks show; 0 if it is no lease, or its time is over. */

@@ -31,7 +31,10 @@ const COUNTER_MAX = 2n ** 63n - 1n;
 export type Get = (key: WireKey) => StoredValue | undefined;
 
 /** The new value of a key; without `value` the key is deleted. */
-export type Written = Pick<Partial<StoredValue>, "value" | "expires"> & { readonly leaseMs?: number };
+export type Written = Pick<Partial<StoredValue>, "value" | "expires"> & {
+  readonly leaseMs?: number;
+  readonly leaseStamp?: number;
+};
 
 /** The outcome of a transaction, and its writes by key. */
 export interface Evaluation {
@@ -147,7 +150,12 @@ function writeOf(operation: Operation, result: OperationOutcome): Written | "not
     case "get":
       return "nothing";
     case "put":
-      return { value: operation.value, expires: operation.expires, leaseMs: operation.lease_ms };
+      return {
+        value: operation.value,
+        expires: operation.expires,
+        leaseMs: operation.lease_ms,
+        leaseStamp: operation.lease_stamp,
+      };
     case "delete":
       return {};
     case "increment":
