@@ -97,7 +97,7 @@ async function put(page: Page, key: string, value: string, level: string): Promi
   await field(page, "Value").fill(value);
   await page.getByLabel("Level").selectOption(level);
   await press(page, "Put");
-  await sees(page, "#receipt", /^ok · acked/);
+  await sees(page, "#receipt", /: ok · acked/);
 }
 
 /** Waits for this many further answers for the table of keys. */
@@ -173,7 +173,7 @@ dashboardTest("The dashboard shows a stale copy, its repair by a get, and the ca
 
   // The table triggers no read repair, although the links are up again.
   await page.getByLabel("Heal the link between r1 and r3").click();
-  await sees(page, ".faults", "Healed the link");
+  await sees(page, ".faults", "Heal the link between r1 and r3: ok");
   await press(page, "Heal all");
   await linksAreUp(page);
   await press(page, "session");
@@ -354,7 +354,7 @@ dashboardTest("A request of the dashboard has the keyspace, level, key and value
   await press(page, "Put");
   await sees(page, "#about-value", "the latest of 3 siblings. Put adds a sibling");
   await press(page, "Delete");
-  await sees(page, "#receipt", /^ok/);
+  await sees(page, "#receipt", /: ok/);
   assertMatch((await cluster.client("--keyspace", "pairs", "get", "cart", "--json")).stdout, /not_found/);
 });
 
@@ -379,7 +379,7 @@ dashboardTest("Put keeps what was not edited: the expiry, a long value, line end
     await sees(page, "#about-value", /expires in (59|60) min/);
     await append(page, "!\n");
     await press(page, "Put");
-    await sees(page, "#receipt", /^ok/);
+    await sees(page, "#receipt", /: ok/);
     const stored = await beside(page, "GET", `items/k${at}`);
     assertEquals(stored.value, edited);
     assert(Math.abs(stored.version.expires_ms - version.expires_ms) < 5000, "the expiry stays");
@@ -390,7 +390,7 @@ dashboardTest("Put keeps what was not edited: the expiry, a long value, line end
   assertEquals(await page.locator(".faults").count(), 0, "faults are not allowed");
   await field(page, "Expires").fill("never");
   await press(page, "Put");
-  await sees(page, "#receipt", /^ok/);
+  await sees(page, "#receipt", /: ok/);
   const { value, version } = await beside(page, "GET", "items/k3");
   assertEquals([value, version.expires_ms], [`${long}!\n`, undefined]);
 
@@ -425,7 +425,7 @@ dashboardTest("Put and Delete do not replace a change that the form has not show
     await sees(page, "#receipt", "Nothing was written: the key has changed");
     assertEquals((await beside(page, "GET", path)).value, "third");
     await press(page, "Put");
-    await sees(page, "#receipt", /^ok/);
+    await sees(page, "#receipt", /: ok/);
     assertEquals((await beside(page, "GET", path)).value, "second, edited");
 
     await append(page, " twice");
@@ -442,7 +442,7 @@ dashboardTest("Put and Delete do not replace a change that the form has not show
     await press(page, "Put");
     await sees(page, "#receipt", "Nothing was written: the key has expired");
     await press(page, "Put");
-    await sees(page, "#receipt", /^ok/);
+    await sees(page, "#receipt", /: ok/);
     assertEquals((await beside(page, "GET", path)).value, "kept");
   }
 
@@ -453,7 +453,7 @@ dashboardTest("Put and Delete do not replace a change that the form has not show
   });
   for (const name of ["Put", "Delete", "Put"]) {
     await Promise.all([page.waitForResponse(/ledger\/keys\?/), press(page, name)]);
-    await sees(page, "#receipt", /^conflict/);
+    await sees(page, "#receipt", /: conflict/);
     await showsValue(page, name.toUpperCase());
   }
 });
@@ -477,7 +477,7 @@ dashboardTest(
     await field(page, "Value").fill("second");
     await field(page, "Expires").fill("soon");
     await pressAndMove("Put", () => field(page, "Key").fill("other"));
-    await sees(page, "#outcomes .bad", /^Put of "k" in items: malformed_request/);
+    await sees(page, ".outcomes .bad", /^Put of "k" in items: malformed_request/);
     await showsValue(page, "untouched");
     assertEquals(await page.getByText("Press Put").count(), 0);
     await inspectPage(page, "outcomes");
@@ -489,7 +489,7 @@ dashboardTest(
     await field(page, "Expires").fill("");
     await beside(page, "PUT", "items/k", { value: "changed" });
     await pressAndMove("Delete", () => press(page, "other"));
-    await sees(page, "#outcomes .bad", /^Delete of "k" in items: Nothing was written: .* showed it\.$/);
+    await sees(page, ".outcomes .bad", /^Delete of "k" in items: Nothing was written: .* showed it\.$/);
     await press(page, "k in items");
     await press(page, "Put");
     await sees(page, "#receipt", "Nothing was written: the key has changed");
@@ -499,12 +499,136 @@ dashboardTest(
       await press(page, "Dismiss");
       await append(page, "!");
       await pressAndMove("Put", move);
-      await sees(page, "#outcomes .good", /^Put of "k" in items: ok/);
+      await sees(page, ".outcomes .good", /^Put of "k" in items: ok/);
       assertEquals(await page.getByText("not stored yet").count(), 0);
     }
     assertEquals((await beside(page, "GET", "items/k")).value, "second!!");
   },
 );
+
+/** Holds back the page's requests for a URL until the returned function is called. */
+async function holdBack(page: Page, url: RegExp): Promise<() => void> {
+  const released = Promise.withResolvers<void>();
+  await page.route(url, (route) => released.promise.then(() => route.continue()));
+  return released.resolve;
+}
+
+/** Waits until no action of a section waits, and returns its outcomes without their details, the latest first. */
+async function outcomesIn(page: Page, section: string): Promise<string[]> {
+  await page.locator(`${section} p`, { hasText: "waiting…" }).first().waitFor({ state: "hidden" });
+  const texts = await page.locator(`${section} .outcomes p`).allTextContents();
+  return texts.map((text) => text.split(" · ")[0]!);
+}
+
+dashboardTest("Writes that are pressed while another one waits are sent in order", {
+  replicas: 1,
+  settings: PATIENT,
+}, async (page) => {
+  for (const keyspace of ["items", "ledger"]) {
+    const stored = async (): Promise<string | undefined> => (await beside(page, "GET", `${keyspace}/k`)).value;
+    await page.getByLabel("Keyspace").selectOption(keyspace);
+    await beside(page, "PUT", `${keyspace}/k`, { value: "first" });
+    await press(page, "k");
+    await showsValue(page, "first");
+
+    let release = await holdBack(page, /keys\?key=/);
+    await press(page, "Delete");
+    await press(page, "Put");
+    await sees(page, ".request p", `Put of "k" in ${keyspace}: waiting…`);
+    await sees(page, ".request p", `Delete of "k" in ${keyspace}: waiting…`);
+    release();
+    assertEquals((await outcomesIn(page, ".request"))[0], `Put of "k" in ${keyspace}: ok`);
+    assertEquals(await stored(), "first");
+
+    // A second click must not pass the check that has refused the first one.
+    await field(page, "Value").fill("mine");
+    await beside(page, "PUT", `${keyspace}/k`, { value: "theirs" });
+    release = await holdBack(page, /copies\?key=/);
+    await press(page, "Put");
+    await press(page, "Put");
+    release();
+    assertMatch((await outcomesIn(page, ".request"))[0]!, /Nothing was written/);
+    assertEquals(await stored(), "theirs");
+
+    // The delete keeps its key, although another one is open when its turn comes.
+    release = await holdBack(page, /keys\?key=/);
+    await press(page, "Put");
+    await press(page, "Delete");
+    await field(page, "Key").fill("other");
+    release();
+    const ofKey = (await outcomesIn(page, ".request")).filter((text) => text.includes(keyspace));
+    assertEquals(ofKey, [`Delete of "k" in ${keyspace}: ok`]);
+    assertEquals(await stored(), undefined);
+  }
+});
+
+dashboardTest("An outcome stays until a later one of its key, and a failed put keeps its value", {
+  replicas: 1,
+  settings: PATIENT,
+}, async (page) => {
+  await field(page, "Key").fill("k");
+  await field(page, "Value").fill("of k");
+  await field(page, "Expires").fill("soon");
+  await press(page, "Put");
+  await sees(page, "#receipt", "malformed_request");
+  await field(page, "Key").fill("other");
+  assertEquals([await field(page, "Value").inputValue(), await field(page, "Expires").inputValue()], ["", ""]);
+
+  const release = await holdBack(page, /keys\?key=/);
+  await press(page, "Get");
+  await field(page, "Key").fill("third");
+  release();
+  await sees(page, ".request p", /^Get of "other" in items: not_found/);
+  for (let count = 0; count < 10; count++) await put(page, `key ${count}`, "v", "ONE");
+  await sees(page, ".request .bad", /^Put of "k" in items: malformed_request/);
+
+  await press(page, "k in items");
+  await field(page, "Expires").fill("");
+  for (const viewport of [{ width: 390, height: 664 }, { width: 1366, height: 768 }]) {
+    await page.setViewportSize(viewport);
+    await page.evaluate(`document.querySelector(".request form").scrollIntoView(false)`);
+    await press(page, "Put");
+    const ofKey = (await outcomesIn(page, ".request")).filter((text) => text.includes('"k"'));
+    assertEquals(ofKey, ['Put of "k" in items: ok']);
+    const { y, height } = (await page.locator("#receipt").boundingBox())!;
+    assert(y > 0 && y + height <= viewport.height, "the outcome is in view");
+    const folder = Deno.env.get("SCREENSHOTS");
+    if (folder !== undefined) await page.screenshot({ path: `${folder}/in-view-${viewport.width}.png` });
+  }
+});
+
+dashboardTest("Each fault and each count shows its own outcome, also beside other actions", {
+  replicas: 3,
+  top: { faults: true },
+  settings: PATIENT,
+}, async (page, cluster) => {
+  await linksAreUp(page);
+  const releaseCount = await holdBack(page, /count\?/);
+  await press(page, "Count");
+  await put(page, "k", "v", "ALL");
+  releaseCount();
+  await sees(page, ".keys output", "1 key");
+
+  // The page has not heard of the cuts yet when they are healed.
+  await page.locator('.replica[data-pick="r3"]').click();
+  const release = await holdBack(page, /faults$/);
+  await press(page, "Isolate");
+  await press(page, "Heal r3");
+  await sees(page, ".faults p", "Isolate r3 for 1 min: waiting…");
+  release();
+  assertEquals(await outcomesIn(page, ".faults"), ["Heal r3: ok"]);
+  await eventually(async () => {
+    const { replicas } = await (await fetch(new URL("/v1/cluster", page.url()))).json();
+    return !JSON.stringify(replicas).includes('"cut"');
+  }, { withinMs: 20_000, what: "no cut is left" });
+
+  await cluster.kill9("r3");
+  await press(page, "Slow");
+  await page.locator('.replica[data-pick="r2"]').click();
+  await press(page, "Slow");
+  await sees(page, ".faults .good", /^Delay each message of r2 .*: ok/);
+  await sees(page, ".faults .bad", /^Delay each message of r3 /);
+});
 
 dashboardTest("The dashboard asks before a reload discards an edit", { replicas: 1, settings: PATIENT }, async (page) => {
   let questionCount = 0;
@@ -539,7 +663,7 @@ dashboardTest("A put or a delete removes the figure of Count", { replicas: 1, se
   await sees(page, ".keys output", "1 key");
   await press(page, "Delete");
   await showsValue(page, "");
-  await sees(page, "#receipt", /^ok/);
+  await sees(page, "#receipt", /: ok/);
   assertEquals(await page.textContent(".keys output"), "");
 });
 
@@ -555,7 +679,7 @@ dashboardTest("Enter stores an edit, and otherwise reads the key", {
       page.waitForRequest(/items\/keys\?/),
       field(page, label).press(keys),
     ]);
-    await sees(page, "#receipt", /^ok/);
+    await sees(page, "#receipt", /: ok/);
     return request.method();
   };
   await put(page, "other", "untouched", "ONE");
@@ -609,14 +733,14 @@ dashboardTest("A text key in a keyspace of numbers is refused once, with the way
   await field(page, "Key").fill("color");
   await field(page, "Value").fill("blue");
   await sees(page, ".request .notable", "is not a byte key");
-  for (const [name, receipt] of [["Get", /^malformed_request/], ["Put", /^Nothing was written/]] as const) {
+  for (const [name, receipt] of [["Get", /: malformed_request/], ["Put", /: Nothing was written/]] as const) {
     await press(page, name);
     await sees(page, "#receipt", receipt);
     assertEquals((await page.innerText(".request")).match(/not a byte key/g)?.length, 1, name);
   }
   await page.locator(".request").getByRole("button", { name: "use the keyspace items" }).click();
   await press(page, "Put");
-  await sees(page, "#receipt", /^ok/);
+  await sees(page, "#receipt", /: ok/);
   assertEquals((await beside(page, "GET", "items/color")).value, "blue");
   assertEquals(await page.getByText(/not stored yet|For text keys/).count(), 0);
 });

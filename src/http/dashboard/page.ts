@@ -19,6 +19,7 @@ import faults from "./page/faults.js" with { type: "text" };
 import form from "./page/form.js" with { type: "text" };
 import key from "./page/key.js" with { type: "text" };
 import keys from "./page/keys.js" with { type: "text" };
+import outcomes from "./page/outcomes.js" with { type: "text" };
 import receipt from "./page/receipt.js" with { type: "text" };
 import requests from "./page/requests.js" with { type: "text" };
 import screen from "./page/screen.js" with { type: "text" };
@@ -37,6 +38,7 @@ const MODULES: readonly string[] = [
   state,
   requests,
   controls,
+  outcomes,
   faults,
   copies,
   trace,

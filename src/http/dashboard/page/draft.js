@@ -15,8 +15,8 @@ import { clusterNowMs } from "./state.js";
 /**
  * The state of the form. `edit` is set once the value is edited, and `ttl` is empty if the expiry time is to be
  * kept. A write with `context` replaces the versions of the last answer. `isCarriedOver` is set if the key was
- * typed after the last edit.
- * @typedef {{ base?: Base, edit?: Field, ttl: string, context?: string, isCarriedOver?: boolean }} Draft
+ * typed after the last edit, and `isSent` if Put was pressed for this edit.
+ * @typedef {{ base?: Base, edit?: Field, ttl: string, context?: string, isCarriedOver?: boolean, isSent?: boolean }} Draft
  */
 
 /** @type {(value: string) => Field} */

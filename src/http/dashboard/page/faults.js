@@ -3,6 +3,7 @@
 /** @import { MemberView } from "../cluster_view.ts" */
 import { h } from "../../../view/pictures/markup.ts";
 import { button, readable, select } from "./controls.js";
+import { Outcomes } from "./outcomes.js";
 import { ask } from "./requests.js";
 import { state, update } from "./state.js";
 
@@ -13,6 +14,14 @@ const SLOW_MS = 200;
 
 /** There is no request that ends a single fault, so the page sets the fault again with this short duration. */
 const END_MS = 1;
+
+const faultOutcomes = new Outcomes(1);
+
+/**
+ * The last request for each replica.
+ * @type {Map<string, Promise<unknown>>}
+ */
+const lastSent = new Map();
 
 /** @type {(id: string, fault: Fault, forMs?: number) => FaultRequest} */
 function setFault(id, fault, forMs = state.faultMs) {
@@ -40,24 +49,33 @@ function healRequests({ id, status, faults = [] }, peer, healed) {
 }
 
 /**
- * Sends the requests of each replica in order, and shows the result.
- * @type {(requests: FaultRequest[], done: string) => Promise<void>}
+ * Sends a request after the earlier ones for its replica, so that a heal never overtakes its fault. Resolves to the
+ * text of its failure.
+ * @type {(request: FaultRequest) => Promise<string | undefined>}
  */
-async function send(requests, done) {
-  const failures = await Promise.all(
-    [...Map.groupBy(requests, ({ id }) => id)].map(async ([id, ofReplica]) => {
-      for (const { body } of ofReplica) {
-        const target = `/v1/replicas/${encodeURIComponent(id)}/faults`;
-        const { error } = await ask(body === undefined ? "DELETE" : "PUT", target, { body });
-        if (error) return `${id}: ${error.message}`;
-      }
-    }),
-  );
-  update({ faultResult: failures.find((text) => text !== undefined) ?? done });
+function sendInTurn({ id, body }) {
+  const target = `/v1/replicas/${encodeURIComponent(id)}/faults`;
+  const sent = Promise.resolve(lastSent.get(id)).then(async () => {
+    const { error } = await ask(body === undefined ? "DELETE" : "PUT", target, { body });
+    return error && `${id}: ${error.message}`;
+  });
+  lastSent.set(id, sent);
+  return sent;
 }
 
-/** @type {(requests: FaultRequest[], done: string) => Promise<void>} */
-const inject = (requests, done) => send(requests, `${done} ${DURATIONS.get(state.faultMs)}.`);
+/**
+ * Sends the requests of an action on a replica or a link, and shows its outcome.
+ * @type {(subject: string, title: string, requests: FaultRequest[]) => Promise<void>}
+ */
+async function send(subject, title, requests) {
+  const show = faultOutcomes.begin({ subject, title: readable(title) });
+  const failure = (await Promise.all(requests.map(sendInTurn))).find((text) => text !== undefined);
+  show(failure === undefined ? { text: "ok", look: "good" } : { text: readable(failure), look: "bad" });
+}
+
+/** @type {typeof send} */
+const inject = (subject, title, requests) =>
+  send(subject, `${title} ${DURATIONS.get(state.faultMs)}`, requests);
 
 /** @type {(source: MemberView, target: MemberView) => boolean} */
 export const isCut = (source, target) =>
@@ -72,11 +90,11 @@ export function toggleLink(a, b, way) {
   const back = way === "to" ? "from" : way;
   const link = way === "to" ? `the link from ${a.id} to ${b.id}` : `the link between ${a.id} and ${b.id}`;
   const heals = [...healRequests(a, b.id, way), ...healRequests(b, a.id, back)];
-  if (heals.length > 0) return send(heals, `Healed ${link}.`);
-  return inject([
+  if (heals.length > 0) return send(link, `Heal ${link}`, heals);
+  return inject(link, `Cut ${link}`, [
     setFault(a.id, { kind: "cut", peers: [b.id], way }),
     setFault(b.id, { kind: "cut", peers: [a.id], way: back }),
-  ], `Cut ${link}`);
+  ]);
 }
 
 /** @param {import("../cluster_view.ts").ClusterState} view */
@@ -84,18 +102,24 @@ export function faultControls({ replicas, asked }) {
   const id = state.replica;
   const others = replicas.filter((other) => other.id !== id);
   const isolate = () =>
-    inject([
+    inject(id, `Isolate ${id}`, [
       setFault(id, { kind: "cut", peers: others.map((other) => other.id), way: "both" }),
       ...others.map((other) => setFault(other.id, { kind: "cut", peers: [id], way: "both" })),
-    ], `Cut ${id} from all others`);
+    ]);
   const slow = () =>
-    inject(
-      [setFault(id, { kind: "delay", delay_ms: SLOW_MS })],
-      `Delayed each message of ${id} by ${SLOW_MS} ms`,
-    );
-  const heal = () =>
-    send([{ id }, ...others.flatMap((other) => healRequests(other, id, "both"))], `Healed ${id}.`);
+    inject(id, `Delay each message of ${id} by ${SLOW_MS} ms`, [
+      setFault(id, { kind: "delay", delay_ms: SLOW_MS }),
+    ]);
   const answering = replicas.filter(({ status, faults }) => status ?? faults).map(({ id }) => ({ id }));
+  // End the cuts of Isolate even if the page does not show them, because its view may be older than that click.
+  const reconnects = answering.filter((other) => other.id !== id)
+    .map((other) => setFault(other.id, { kind: "cut", peers: [id], way: "both" }, END_MS));
+  const heal = () =>
+    send(id, `Heal ${id}`, [
+      { id },
+      ...reconnects,
+      ...others.flatMap((other) => healRequests(other, id, "both")),
+    ]);
   const durations = [...DURATIONS].map(([ms, text]) => [String(ms), text]);
   return h(
     "section.faults",
@@ -105,7 +129,7 @@ export function faultControls({ replicas, asked }) {
       {},
       h("b", {}, readable(id)),
       button("Isolate", isolate, { disabled: others.length === 0 }),
-      button("Pause", () => inject([setFault(id, { kind: "pause" })], `Paused ${id}`), {
+      button("Pause", () => inject(id, `Pause ${id}`, [setFault(id, { kind: "pause" })]), {
         disabled: id === asked,
         title: id === asked &&
           readable(`This page comes from ${id}. To pause it, use the page of another replica.`),
@@ -122,12 +146,9 @@ export function faultControls({ replicas, asked }) {
       "div.row",
       {},
       button(`Heal ${readable(id)}`, heal),
-      button("Heal all", () => send(answering, "Healed all replicas that answer.")),
+      button("Heal all", () => send("", "Heal all replicas that answer", answering)),
     ),
-    h(
-      "p.note",
-      { role: "status" },
-      readable(state.faultResult) || "Click a link to cut it, or a replica to choose it.",
-    ),
+    faultOutcomes.list(),
+    h("p.note", {}, "Click a link to cut it, or a replica to choose it."),
   );
 }

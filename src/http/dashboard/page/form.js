@@ -3,8 +3,8 @@ import { h } from "../../../view/pictures/markup.ts";
 import { button, form, readable, select, VERBATIM } from "./controls.js";
 import { copyList, expiryText, timeText, visible } from "./copies.js";
 import { isEdited, liveName, shownField } from "./draft.js";
-import { chooseKey, discardEdit, getKey, typeKey, writeKey } from "./key.js";
-import { chooseKeyspace, forgetCount, textKeyAdvice } from "./keys.js";
+import { chooseKey, discardEdit, getKey, keyOutcomes, subjectOf, typeKey, writeKey } from "./key.js";
+import { chooseKeyspace, outdateCount, textKeyAdvice } from "./keys.js";
 import { chosenKeyspace, hasSiblings, may, state, update } from "./state.js";
 import { traceDiagram } from "./trace.js";
 
@@ -18,30 +18,31 @@ const SPELLING_NOTES = {
 
 /** @param {import("../cluster_view.ts").ClusterState} view */
 export function requestForm({ asked }) {
-  const { copies, receipt } = state;
+  const { copies } = state;
+  const { text = "", trace = [] } = keyOutcomes.latestOf(subjectOf(state))?.receipt ?? {};
   return h(
     "section.request",
     {},
     h("h2", {}, "Send a request through ", h("b", {}, readable(asked))),
     form("form.part", submit, ...fields(), requestButtons()),
     h("p.note", { id: "about-value" }, valueNotes().filter(Boolean).join(" ")),
+    keyOutcomes.list(subjectOf(state)),
     editNote(),
     unsavedNote(),
-    outcomeList(),
-    h("p", { id: "receipt", role: "status", class: receipt?.look }, receipt?.text),
-    typeof copies === "string" ? copiesProblem(copies) : copyList(copies),
+    typeof copies === "string" ? copiesProblem(copies, text) : copyList(copies),
     textKeyAdvice(state.key, moveKeyTo),
-    receipt && receipt.trace.length > 0 && traceDiagram(receipt.trace),
+    trace.length > 0 && traceDiagram(trace),
   );
 }
 
 /**
  * Why the copies cannot be shown, unless a request has failed for the same reason and its receipt says so.
  * @param {string} problem
+ * @param {string} receiptText
  */
-function copiesProblem(problem) {
+function copiesProblem(problem, receiptText) {
   const text = visible(readable(problem));
-  return text !== "" && !state.receipt?.text.includes(text) && h("p.notable", {}, text);
+  return text !== "" && !receiptText.includes(text) && h("p.notable", {}, text);
 }
 
 /**
@@ -64,12 +65,12 @@ function enterPuts() {
 }
 
 /**
- * Sends a write, and then removes the count of keys. Even a write that has failed may have changed that number.
+ * Sends a write. Even one that has failed may have changed the number of keys.
  * @param {"PUT" | "DELETE"} method
  */
 async function write(method) {
   await writeKey(method);
-  forgetCount();
+  outdateCount();
 }
 
 function submit() {
@@ -90,7 +91,10 @@ function submitOnCtrlEnter(event) {
 
 /** @param {Partial<typeof state.draft>} changes */
 function editDraft(changes) {
-  update({ draft: { ...state.draft, ...changes, isCarriedOver: false } });
+  const { draft } = state;
+  // A corrected expiry time still belongs to the put that has failed, but a new value does not.
+  const isSent = draft.isSent && isEdited(draft) && changes.edit === undefined;
+  update({ draft: { ...draft, ...changes, isSent, isCarriedOver: false } });
 }
 
 function confirmDelete() {
@@ -196,10 +200,4 @@ function unsavedNote() {
     return button(`${visible(key) || "no key"} in ${keyspace}`, open, { class: "link" });
   });
   return links.length > 0 && h("div.row", {}, h("p.note", {}, "Edits that are not stored yet:"), links);
-}
-
-function outcomeList() {
-  const lines = state.outcomes.map(({ text, look }) => h("p", { role: "alert", class: look }, text));
-  const dismiss = button("Dismiss", () => update({ outcomes: [] }), { class: "link" });
-  return lines.length > 0 && h("div.row", { id: "outcomes" }, lines, dismiss);
 }

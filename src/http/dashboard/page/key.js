@@ -1,14 +1,18 @@
 /** The chosen key: its copies, and the requests for it. */
 /** @import { KeyCopies } from "../compare_copies.ts" */
 /** @import { Base, Draft } from "./draft.js" */
+/** @import { Receipt } from "./outcomes.js" */
 /** @import { KeyAnswer } from "./receipt.js" */
 /** @import { Write } from "./state.js" */
 import { readable } from "./controls.js";
 import { copiesIntervalMs, visible } from "./copies.js";
 import { baseOf, baseOfCopies, isEdited, shownField, storedText, ttlFields } from "./draft.js";
+import { Outcomes } from "./outcomes.js";
 import { receiptOf } from "./receipt.js";
 import { ask, Poll, TYPING_MS } from "./requests.js";
 import { chosenKeyspace, hasSiblings, state, update } from "./state.js";
+
+export const keyOutcomes = new Outcomes(3);
 
 /** Increases with each request and each choice of a key, so that a late answer can be recognized. */
 let requestSerial = 0;
@@ -70,8 +74,11 @@ export function chooseKey(keyspace, key, base) {
   openKey({ keyspace, key, draft: kept ?? { base, ttl: "" }, isLoading: key !== "" && !kept && !base }, 0);
 }
 
+/** @type {(name: { keyspace: string, key: string }) => string} */
+export const subjectOf = ({ keyspace, key }) => JSON.stringify([keyspace, key]);
+
 /** @type {(name: { keyspace: string, key: string }) => boolean} */
-const isOpen = ({ keyspace, key }) => keyspace === state.keyspace && key === state.key;
+const isOpen = (name) => subjectOf(name) === subjectOf(state);
 
 function setEditAside() {
   const { keyspace, key, draft } = state;
@@ -80,14 +87,13 @@ function setEditAside() {
 
 /**
  * Switches to a key that the user has typed. Keeps the edits in the other fields, but drops the value that was
- * loaded for the previous key. An edit that is being written stays with its key, because the form would otherwise
- * offer to put it over the new one.
+ * loaded for the previous key. An edit for which Put was pressed stays with its key, because the form would
+ * otherwise offer to put it over the new one.
  * @param {string} key
  */
 export function typeKey(key) {
   if (key === state.key) return;
-  const { edit, ttl } = state.draft;
-  const isSent = [...state.writes].some((write) => isOpen(write) && write.draft.edit === edit);
+  const { edit, ttl, isSent } = state.draft;
   if (isSent) setEditAside();
   const draft = isSent ? { ttl: "" } : { edit, ttl, isCarriedOver: true };
   openKey({ key, draft, isLoading: false }, TYPING_MS);
@@ -97,41 +103,46 @@ export function typeKey(key) {
 function openKey(changes, delayMs) {
   requestSerial++;
   polledName = undefined;
-  update({ ...changes, receipt: undefined, copies: "" });
+  update({ ...changes, copies: "" });
   copiesPoll.restart(delayMs);
 }
 
 export function discardEdit() {
   const { copies, draft } = state;
   const base = typeof copies === "string" ? undefined : baseOfCopies(copies);
-  update({ draft: { base: base ?? draft.base, ttl: "", context: draft.context }, receipt: undefined });
+  update({ draft: { base: base ?? draft.base, ttl: "", context: draft.context } });
+  keyOutcomes.forget(subjectOf(state));
 }
 
-function beginRequest() {
-  update({ receipt: { text: "waiting…", look: "note", trace: [] } });
+/** @param {"Get" | "Put" | "Delete"} verb */
+function beginRequest(verb) {
+  const title = `${verb} of "${visible(state.key)}" in ${state.keyspace}`;
+  const show = keyOutcomes.begin({ subject: subjectOf(state), title, isRead: verb === "Get" });
+  document.getElementById("receipt")?.scrollIntoView({ block: "nearest" });
   const target = `${keyPath("keys")}&${new URLSearchParams({ level: state.level, trace: "true" })}`;
-  return { serial: ++requestSerial, target };
+  return { serial: ++requestSerial, target, show };
 }
 
 export async function getKey() {
-  const { serial, target } = beginRequest();
+  const { serial, target, show } = beginRequest("Get");
   const { copies } = state;
   const begunMs = performance.now();
   /** @type {KeyAnswer} */
   const answer = await ask("GET", target);
-  if (serial !== requestSerial) return;
+  const before = typeof copies === "string" ? undefined : copies;
+  const receipt = receiptOf("GET", answer, begunMs, before);
+  if (serial !== requestSerial) return show(receipt);
   const { json, error } = answer;
   const draft = { ...state.draft, context: (error ?? json).context ?? state.draft.context };
   if (json?.version && !isEdited(draft)) {
     draft.base = baseOf(json.siblings ?? [{ ...json.version, value: json.value }]);
   }
-  const before = typeof copies === "string" ? undefined : copies;
-  const receipt = receiptOf("GET", answer, begunMs, before);
   if (json && isEdited(draft)) {
     receipt.text += " · your edit is not stored";
     receipt.look = "notable";
   }
-  update({ draft, receipt });
+  update({ draft });
+  show(receipt);
   copiesPoll.restart();
 }
 
@@ -141,43 +152,69 @@ export async function getKey() {
  * @param {"PUT" | "DELETE"} method
  */
 export async function writeKey(method) {
-  if ([...state.writes].some(({ serial }) => serial === requestSerial)) return;
   // Read the state before the first await, because the user may choose another key or keyspace meanwhile.
   const { keyspace, key, draft } = state;
   const isStrong = chosenKeyspace()?.mode === "strong";
   const keepsSiblings = hasSiblings();
-  const losesNothing = method === "PUT" && keepsSiblings;
-  const { serial, target } = beginRequest();
-  const write = { serial, method, keyspace, key, draft };
-  state.writes.add(write);
+  const copiesTarget = keyPath("copies");
+  const earlier = state.writes.findLast(isOpen);
+  const ended = /** @type {PromiseWithResolvers<void>} */ (Promise.withResolvers());
+  /** @type {Write} */
+  const write = { method, keyspace, key, draft, seen: draft, ended: ended.promise };
+  state.writes.push(write);
+  if (method === "PUT") state.draft = { ...draft, isSent: true };
+  const { target, show } = beginRequest(method === "PUT" ? "Put" : "Delete");
+  // Wait for the earlier writes of the key. Otherwise one of them could arrive last, and undo this one.
+  await earlier?.ended;
+  const receipt = await checkAndWrite(write, { target, copiesTarget, isStrong, keepsSiblings });
+  state.writes = state.writes.filter((each) => each !== write);
+  if (isOpen(write)) {
+    polledName = undefined;
+    copiesPoll.restart();
+  }
+  show(receipt);
+  ended.resolve();
+}
+
+/**
+ * @param {Write} write
+ * @param {{ target: string, copiesTarget: string, isStrong: boolean, keepsSiblings: boolean }} options
+ * @returns {Promise<Receipt>}
+ */
+async function checkAndWrite(write, { target, copiesTarget, isStrong, keepsSiblings }) {
+  const { method, draft, seen } = write;
   /** @type {import("./requests.js").Answer<KeyCopies>} */
-  const { json: copies, error } = await ask("GET", keyPath("copies"));
+  const { json: copies, error } = await ask("GET", copiesTarget);
   const stored = copies && baseOfCopies(copies);
   // In an eventual keyspace, skip the check for changes if the user has typed or deleted before the stored value
   // was loaded. The write then simply replaces that value.
-  const isBlind = !draft.base && !isStrong && (method === "DELETE" || draft.edit !== undefined);
-  const hasChanged = stored && stored.name !== (draft.base?.name ?? "");
-  const addsSibling = losesNothing && draft.base?.live[0] && stored?.live[0];
+  const isBlind = !seen.base && !isStrong && (method === "DELETE" || draft.edit !== undefined);
+  const hasChanged = stored && stored.name !== (seen.base?.name ?? "");
+  const addsSibling = method === "PUT" && keepsSiblings && seen.base?.live[0] && stored?.live[0];
   const isUnseen = hasChanged && !isBlind && !addsSibling;
-  const base = isUnseen ? stored : draft.base ?? stored;
+  const base = isUnseen ? stored : seen.base ?? stored;
   if (base === undefined || isUnseen) {
     const reason = base ? changeText(base) : error?.message ?? "no replica of the key has answered.";
-    const receipt = { text: `Nothing was written: ${visible(readable(reason))}`, look: "bad", trace: [] };
-    // Give no advice if the user has moved on, because the buttons may now write another key. Keep the old base too,
-    // because the form has not shown the change.
-    if (serial !== requestSerial) return endWrite(write, receipt, () => ({}));
-    if (base) receipt.text += changeAdvice(base, method);
+    const receipt = { text: `Nothing was written: ${visible(readable(reason))}`, look: "bad" };
+    // Keep the old base if the user has moved on, because the form has not shown the change.
+    if (base === undefined || !isOpen(write)) return receipt;
     // If the key was deleted or has expired, keep the shown value as an edit. The form may have its last copy, and
     // the next Put stores it again.
-    const isGone = method === "PUT" && isUnseen && stored.live[0] === undefined;
-    return endWrite(write, receipt, (now) => ({ base, ...isGone && { edit: shownField(now) } }), copies);
+    const isGone = method === "PUT" && base.live[0] === undefined;
+    changeDrafts(write, (now) => ({ base, ...isGone && { edit: shownField(now) } }));
+    update({ copies });
+    return { ...receipt, advice: changeAdvice(base, method) };
   }
   const begunMs = performance.now();
   // With siblings, let `deleteKey` fetch a fresh context, because the form's context may cover fewer siblings than
   // the form shows.
-  const context = method === "DELETE" && keepsSiblings ? undefined : draft.context;
-  const answer = await sendWrite(method, target, { ...draft, base, context }, isStrong);
-  endWrite(write, receiptOf(method, answer, begunMs), (now) => draftAfter(write, answer, now));
+  const context = method === "DELETE" && keepsSiblings ? undefined : seen.context;
+  const answer = await sendWrite(write, { target, base, context, isStrong });
+  changeDrafts(write, (now) => draftAfter(write, answer, now));
+  for (const later of state.writes.filter((each) => each !== write && subjectOf(each) === subjectOf(write))) {
+    later.seen = { ...later.seen, ...draftAfter(write, answer, later.draft) };
+  }
+  return receiptOf(method, answer, begunMs);
 }
 
 /** @type {(stored: Base) => string} */
@@ -192,16 +229,15 @@ function changeAdvice({ live }, method) {
   return ` Its value is below. ${again}.`;
 }
 
-/** @type {(method: "PUT" | "DELETE", target: string, draft: Draft, isStrong: boolean) => Promise<KeyAnswer>} */
-function sendWrite(method, target, draft, isStrong) {
-  const { base, ttl, context } = draft;
+/** @type {(write: Write, options: { target: string, base: Base, context?: string, isStrong: boolean }) => Promise<KeyAnswer>} */
+function sendWrite({ method, draft }, { target, base, context, isStrong }) {
   const stamp = base?.live[0]?.stamp;
   /** @type {Record<string, string>} */
   const condition = stamp === undefined ? { "If-None-Match": "*" } : { "If-Match": `"${stamp}"` };
   const headers = isStrong ? condition : {};
   if (method === "DELETE" && isStrong) return ask(method, target, { headers });
   if (method === "DELETE") return deleteKey(target, context);
-  const body = { value: storedText(shownField(draft)), context, ...ttlFields(ttl, base) };
+  const body = { value: storedText(shownField(draft)), context, ...ttlFields(draft.ttl, draft.base ?? base) };
   return ask(method, target, { body, headers });
 }
 
@@ -226,8 +262,8 @@ async function deleteKey(target, context) {
  * The changes to the draft `now` after the answer to a write. What the user has typed meanwhile stays.
  * @type {(write: Write, answer: KeyAnswer, now: Draft) => Partial<Draft>}
  */
-function draftAfter({ method, draft: sent }, { json, error }, { edit, ttl }) {
-  const context = json?.beside ? undefined : (error ?? json).context ?? sent.context;
+function draftAfter({ method, draft: sent, seen }, { json, error }, { edit, ttl }) {
+  const context = json?.beside ? undefined : (error ?? json).context ?? seen.context;
   if (error) return { context };
   if (method === "DELETE" || json.version === undefined) return { context, base: baseOf([]) };
   return {
@@ -239,26 +275,12 @@ function draftAfter({ method, draft: sent }, { json, error }, { edit, ttl }) {
 }
 
 /**
- * Shows the outcome of a write, and applies `changesOf` to the drafts of its key, in the form or set aside.
- * @param {Write} write
- * @param {NonNullable<typeof state.receipt>} receipt
- * @param {(now: Draft) => Partial<Draft>} changesOf
- * @param {KeyCopies} [copies]
+ * Applies `changesOf` to the drafts of a write's key, in the form or set aside.
+ * @type {(write: Write, changesOf: (now: Draft) => Partial<Draft>) => void}
  */
-function endWrite(write, receipt, changesOf, copies) {
-  const { serial, method, keyspace, key } = write;
-  state.writes.delete(write);
+function changeDrafts(write, changesOf) {
   for (const each of [state, ...state.unsaved]) {
-    if (each.keyspace === keyspace && each.key === key) {
-      each.draft = { ...each.draft, ...changesOf(each.draft) };
-    }
+    if (subjectOf(each) === subjectOf(write)) each.draft = { ...each.draft, ...changesOf(each.draft) };
   }
   state.unsaved = state.unsaved.filter(({ draft }) => isEdited(draft));
-  if (isOpen(write)) {
-    polledName = undefined;
-    copiesPoll.restart();
-  }
-  if (serial === requestSerial) return update({ receipt, copies: copies ?? state.copies });
-  const text = `${method === "PUT" ? "Put" : "Delete"} of "${visible(key)}" in ${keyspace}: ${receipt.text}`;
-  update({ outcomes: [...state.outcomes, { text, look: receipt.look }] });
 }

@@ -10,6 +10,7 @@ import { ask, Poll, TYPING_MS } from "./requests.js";
 import { chosenKeyspace, may, state, update } from "./state.js";
 
 const PAGE_KEYS = 10;
+const COUNTING = "Counting…";
 
 /** Each deleted key that a page has skipped adds this much to the polling interval, because such pages are costly. */
 const MS_PER_SKIPPED_KEY = 2;
@@ -91,7 +92,13 @@ function toggleDeleted() {
   turnTo([]);
 }
 
-export function forgetCount() {
+/** Removes the figure after a write. A count that still runs begins again, because it may miss that write. */
+export function outdateCount() {
+  if (state.count === COUNTING) countKeys();
+  else forgetCount();
+}
+
+function forgetCount() {
   counting.abort();
   update({ count: "" });
 }
@@ -101,7 +108,7 @@ async function countKeys() {
   counting.abort();
   counting = new AbortController();
   const { signal } = counting;
-  update({ count: "Counting…" });
+  update({ count: COUNTING });
   const target = `${keyspacePath()}/count?level=${state.level}&${searchQuery()}`;
   /** @type {import("./requests.js").Answer<{ count: number }>} */
   const { json, error } = await ask("GET", target, { signal, timeoutMs: 600_000 });

@@ -6,7 +6,17 @@
 /** @import { Draft } from "./draft.js" */
 
 /** @typedef {TraceStep & { text: string, isStale?: boolean }} Step */
-/** @typedef {{ serial: number, method: "PUT" | "DELETE", keyspace: string, key: string, draft: Draft }} Write */
+/**
+ * A put or a delete, with the form as it was at the click. `seen` has the versions that the write may replace: those
+ * of the form, or what an earlier write of this page has stored since.
+ * @typedef {object} Write
+ * @property {"PUT" | "DELETE"} method
+ * @property {string} keyspace
+ * @property {string} key
+ * @property {Draft} draft
+ * @property {Pick<Draft, "base" | "context">} seen
+ * @property {Promise<void>} ended
+ */
 
 export const state = {
   view: /** @type {ClusterState | undefined} */ (undefined),
@@ -17,7 +27,6 @@ export const state = {
   /** The replica that the buttons for faults apply to. */
   replica: "",
   faultMs: 60_000,
-  faultResult: "",
   keyspace: "",
   /** The search text: a prefix or, for numeric keys, the first key to list. */
   search: "",
@@ -40,11 +49,8 @@ export const state = {
   level: "",
   /** The copies of `key`, or the reason why they cannot be shown. */
   copies: /** @type {KeyCopies | string} */ (""),
-  receipt: /** @type {{ text: string, look: string, trace: Step[] } | undefined} */ (undefined),
-  /** The puts and deletes that have not ended, each with the form as it was sent. */
-  writes: /** @type {Set<Write>} */ (new Set()),
-  /** The outcomes of writes that ended after the user had chosen another key or sent another request. */
-  outcomes: /** @type {{ text: string, look: string }[]} */ ([]),
+  /** The puts and deletes that have not ended, in the order of their clicks. */
+  writes: /** @type {Write[]} */ ([]),
   tab: "Replicas",
   /** The tables of `/v1/show` for the tab. */
   tables: /** @type {readonly Table[]} */ ([]),
