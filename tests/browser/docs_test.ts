@@ -116,6 +116,8 @@ browserTest(
       await cluster.client("--keyspace", "items", "put", "k", value);
       await watch.locator("pre", { hasText: `"value":"${value}"` }).waitFor();
     }
+    await watch.locator("pre", { hasText: /zwölf.*event: progress/s }).waitFor();
+    assertEquals((await watch.innerText()).match(/event: progress/g)?.length, 1, "only the latest one");
     const folder = Deno.env.get("SCREENSHOTS");
     if (folder !== undefined) {
       await watch.screenshot({ path: `${folder}/docs-watch.png` });
@@ -127,6 +129,42 @@ browserTest(
     assertEquals(await stop.count(), 0);
   },
 );
+
+browserTest("The page marks required fields, shows no old answer as new, and fits a phone", async () => {
+  await using cluster = await LocalCluster.start({ replicas: 1, keyspaces: KEYSPACES, http: true });
+  const { host, httpPort } = cluster.places[0]!;
+  await using browser = await launch();
+  const page = await browser.newPage({ viewport: { width: 360, height: 740 } });
+  await page.goto(`http://${host}:${httpPort}/docs`);
+  const put = await open(page, "put", "/items/{key}");
+  const send = async (key: string): Promise<void> => {
+    await put.locator('[name="path:key"]').fill(key);
+    await put.locator("button").click();
+  };
+  const answers = (): Promise<string[]> => put.locator("pre", { hasText: /^PUT / }).allTextContents();
+  await send("first");
+  await put.getByText("200 OK").waitFor();
+  const released = Promise.withResolvers<void>();
+  await page.route(/items\/slow/, (route) => released.promise.then(() => route.continue()));
+  await send("slow");
+  assertEquals(await answers(), ["PUT /items/slow\nwaiting…"]);
+
+  // A late answer does not replace that of a later request.
+  await send("quick");
+  await put.getByText(/quick\s200 OK/).waitFor();
+  released.resolve();
+  await put.getByText(/slow\s200 OK/).waitFor();
+  assertEquals((await answers()).map((text) => text.split("\n")[0]), ["PUT /items/quick", "PUT /items/slow"]);
+
+  const renew = await open(page, "post", "/v1/keyspaces/{keyspace}/locks/{name}/renew");
+  assertMatch(await renew.locator("label").last().innerText(), /^holder \(required\)/);
+  assertEquals(await renew.locator('[name="query:holder"]:required').count(), 1);
+  assertMatch(await put.locator("label").last().innerText(), /^body \(required\)\s+required in it: value/);
+  const folder = Deno.env.get("SCREENSHOTS");
+  if (folder !== undefined) await page.screenshot({ path: `${folder}/docs-phone.png` });
+  await page.evaluate(`document.querySelectorAll("details").forEach((each) => each.open = true)`);
+  assertEquals(await page.evaluate("document.documentElement.scrollWidth"), 360);
+});
 
 browserTest("Every prefilled body can be sent", async () => {
   const keyspaces = { ...KEYSPACES, ledger: { mode: "strong", keys: "text" } };

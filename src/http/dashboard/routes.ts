@@ -41,7 +41,7 @@ const SHOW_FIELDS = [
     description: "for ring, clocks and merkle; default: `default_keyspace`",
     schema: { type: "string" },
   },
-  { name: "key", description: "for clocks", schema: { type: "string" } },
+  { name: "key", description: "required for clocks", schema: { type: "string" } },
 ];
 
 const COPIES_FIELDS = [

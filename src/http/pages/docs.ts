@@ -7,6 +7,7 @@ import type { HttpResponse } from "../server/exchange.ts";
 import { htmlResponse } from "./html.ts";
 
 const STYLE = `
+body { overflow-wrap: anywhere; }
 h1 { margin-bottom: 0; }
 details { border: 1px solid #8886; border-radius: 6px; margin: .5rem 0; }
 summary { padding: .5rem .75rem; cursor: pointer; }
@@ -14,13 +15,18 @@ summary b { display: inline-block; min-width: 4.5rem; }
 summary code { font-weight: 600; }
 summary span { opacity: .75; margin-left: .75rem; }
 form { padding: 0 .75rem .75rem; display: grid; grid-template-columns: minmax(8rem, 14rem) 1fr; gap: .35rem .75rem; align-items: center; }
-form p, form pre, form button { grid-column: 1 / -1; margin: .25rem 0; }
+form p, form pre, form button, form div { grid-column: 1 / -1; margin: .25rem 0; }
 form button { justify-self: start; padding: .3rem 1rem; font: inherit; }
 label { align-self: center; }
 label small { display: block; opacity: .7; }
 input, textarea, select { font: inherit; padding: .25rem .4rem; min-width: 0; box-sizing: border-box; width: 100%; }
 textarea { font-family: ui-monospace, monospace; min-height: 4rem; }
 .get b { color: #2a7ae2; } .put b { color: #b8740f; } .delete b { color: #d33; }
+@media (max-width: 40rem) {
+  form { grid-template-columns: minmax(0, 1fr); }
+  form > span { display: none; }
+  summary span { display: block; margin-left: 0; }
+}
 `;
 
 const SCRIPT = `
@@ -36,25 +42,36 @@ let secret = "";
 const asHeader = (text) => String.fromCharCode(...new TextEncoder().encode(text));
 // Keeps all digits of a number, which a double may round. Needs a browser with JSON.rawJSON.
 const asWritten = (name, value, context) => typeof value === "number" && context && JSON.rawJSON ? JSON.rawJSON(context.source) : value;
-const sampleOf = (type, schema, all) => {
-  if (schema.$ref) schema = all[schema.$ref.split("/").pop()];
+const resolved = (schema, all) => schema.$ref ? all[schema.$ref.split("/").pop()] : schema;
+const marked = (name, isRequired) => isRequired ? name + " (required)" : name;
+const sampleOf = (type, schema) => {
   if (schema.type === "string") return "";
   const names = schema.required ?? Object.keys(schema.properties ?? {});
   const sample = schema.examples?.[0] ?? Object.fromEntries(names.map((name) => [name, schema.properties[name].example ?? ""]));
   return type === "application/json" ? JSON.stringify(sample, undefined, 1) : String(new URLSearchParams(sample));
 };
-// Appends the events of a stream to the output as they come, with a button that stops the stream.
+// Appends the events of a stream to the output as they come, with a button that stops the stream. A progress event
+// stays only until the next event, because such events would bury the changes.
 const showEvents = async (answer, out, request) => {
   const stop = make("button", { type: "button", textContent: "Stop", onclick: () => request.abort() });
   const events = new Text();
+  const progress = new Text();
   out.before(stop);
-  out.append(events);
+  out.append(events, progress);
   try {
     const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
-    for (let part = await reader.read(); !part.done; part = await reader.read()) events.appendData(part.value);
-    events.appendData("The replica has ended the stream.");
+    let unfinished = "";
+    for (let part = await reader.read(); !part.done; part = await reader.read()) {
+      const texts = (unfinished + part.value).split("\\n\\n");
+      unfinished = texts.pop();
+      for (const text of texts) {
+        progress.data = "";
+        (/^event: progress$/m.test(text) ? progress : events).appendData(text + "\\n\\n");
+      }
+    }
+    out.append("The replica has ended the stream.");
   } catch (error) {
-    events.appendData(request.signal.aborted ? "Stopped." : "The connection was lost: " + error.message);
+    out.append(request.signal.aborted ? "Stopped." : "The connection was lost: " + error.message);
   }
   stop.remove();
 };
@@ -62,15 +79,15 @@ const fieldFor = (parameter) => {
   const choices = parameter.schema?.enum;
   const input = choices
     ? make("select", {}, make("option", { value: "", textContent: "" }), ...choices.map((text) => make("option", { value: text, textContent: text })))
-    : make("input", { autocomplete: "off", required: parameter.required === true });
+    : make("input", { autocomplete: "off" });
+  input.required = parameter.required;
   input.name = parameter.in + ":" + parameter.name;
   input.id = crypto.randomUUID?.() ?? String(Math.random());
-  const label = make("label", { htmlFor: input.id }, parameter.name, make("small", {}, ...prose(parameter.in + (parameter.description ? ": " + parameter.description : ""))));
+  const label = make("label", { htmlFor: input.id }, marked(parameter.name, parameter.required), make("small", {}, ...prose(parameter.in + (parameter.description ? ": " + parameter.description : ""))));
   return [label, input];
 };
 const operationOf = (path, method, operation, all) => {
-  const out = make("pre", { hidden: true });
-  out.setAttribute("aria-live", "polite");
+  const answers = make("div", { ariaLive: "polite" });
   const form = make("form");
   if (operation.description) form.append(make("p", {}, ...prose(operation.description)));
   const parameters = operation.parameters ?? [];
@@ -83,23 +100,31 @@ const operationOf = (path, method, operation, all) => {
     const type = make("select", { name: "type", ariaLabel: "type of the body" }, ...types.map((text) => make("option", { value: text, textContent: text })));
     const body = make("textarea", { name: "body", ariaLabel: "body", spellcheck: false });
     let sample = "";
+    const needs = make("small");
     const showSample = () => {
+      const schema = resolved(content[type.value].schema, all);
       // Keep text that the user has entered.
-      if (body.value === sample) body.value = sample = sampleOf(type.value, content[type.value].schema, all);
+      if (body.value === sample) body.value = sample = sampleOf(type.value, schema);
+      const names = (schema.items ?? schema).required;
+      needs.textContent = names ? "required in " + (schema.items ? "each item: " : "it: ") + names.join(", ") : "";
     };
     type.addEventListener("change", showSample);
     showSample();
-    form.append(make("label", {}, "body"), type, make("span"), body);
+    form.append(make("label", {}, marked("body", operation.requestBody.required), needs), type, make("span"), body);
   }
   const codes = Object.entries(operation.responses).map(([status, { description }]) => status + " " + description).join("\\n");
-  form.append(make("button", { textContent: "Send" }), out, make("pre", { textContent: codes }));
+  form.append(make("button", { textContent: "Send" }), answers, make("pre", { textContent: codes }));
   let last;
   form.addEventListener("submit", async (event) => {
     event.preventDefault();
     // End the previous read, because a watch never ends by itself and a browser has only six connections to a host.
     if (method === "get") last?.abort();
     const request = last = new AbortController();
-    out.hidden = false;
+    // Give each request an output of its own, so that no answer is taken for that of another request.
+    for (const old of answers.querySelectorAll(method === "get" ? "pre" : "pre:not([aria-busy])")) old.remove();
+    const out = make("pre");
+    answers.prepend(out);
+    let line = "";
     try {
       const data = new FormData(form);
       const headers = new Headers();
@@ -122,8 +147,11 @@ const operationOf = (path, method, operation, all) => {
         init.body = String(data.get("body"));
       }
       if (String(query) !== "") target += "?" + query;
-      const answer = await fetch(target, init);
-      const head = init.method + " " + target + "\\n" + answer.status + " " + answer.statusText + "\\n\\n";
+      line = init.method + " " + target + "\\n";
+      out.textContent = line + "waiting…";
+      out.ariaBusy = "true";
+      const answer = await fetch(target, init).finally(() => out.ariaBusy = null);
+      const head = line + answer.status + " " + answer.statusText + "\\n\\n";
       if (answer.headers.get("Content-Type")?.startsWith("text/event-stream")) {
         out.textContent = head;
         return await showEvents(answer, out, request);
@@ -133,7 +161,7 @@ const operationOf = (path, method, operation, all) => {
       try { shown = JSON.stringify(JSON.parse(body, asWritten), undefined, 2); } catch { /* Not JSON: shown as text. */ }
       out.textContent = head + shown;
     } catch (error) {
-      if (!request.signal.aborted) out.textContent = "no response: " + error.message;
+      out.textContent = line + "no response: " + error.message;
     }
   });
   return make("details", { className: method }, make("summary", {}, make("b", { textContent: method.toUpperCase() }), make("code", { textContent: path }), make("span", { textContent: operation.summary })), form);

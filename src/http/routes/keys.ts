@@ -36,9 +36,10 @@ const BYTES = "application/octet-stream";
 
 const NEW_TTL = {
   ...TTL,
-  description: "the new time to live, such as `60s` or `7d`, or `never`; required without `ttl_ms`",
+  description: "the new time to live, such as `60s` or `7d`, or `never`; `ttl_ms` may be sent in its place",
+  isRequired: true,
   schema: { type: "string" },
-};
+} as const;
 
 /** The routes for the keys of all keyspaces. */
 export function keyRoutes(backend: Backend): Route[] {
@@ -53,7 +54,8 @@ function expireRoute({ ask }: Backend): Route {
     described: {
       summary: "Change or remove the expiry time of a key",
       description: "This is one atomic step, and needs a strong keyspace.",
-      parameters: parametersOf(...fields),
+      // Leave out `ttl_ms`, because OpenAPI cannot require one of two parameters.
+      parameters: parametersOf(NEW_TTL, LEVEL, SESSION),
       responses: EXPIRE_RESPONSES,
     },
     answer: async (request, { keyspace = "", key = "" }) => {

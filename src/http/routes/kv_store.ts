@@ -12,13 +12,7 @@ import { TOKEN_CHARS_MAX } from "../../protocol/limits.ts";
 import type { Receipt } from "../../protocol/reply.ts";
 import { parseSession } from "../../protocol/tokens.ts";
 import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
-import {
-  bodySchema,
-  CAUSAL_PAYLOAD,
-  type DescribedField,
-  parametersOf,
-  VAL,
-} from "../pages/openapi_fields.ts";
+import { bodySchema, CAUSAL_PAYLOAD, type JsonObject, parametersOf, VAL } from "../pages/openapi_fields.ts";
 import { readResponses, responsesOf, responsesWith } from "../pages/openapi_responses.ts";
 import {
   askToRead,
@@ -41,6 +35,11 @@ const RESERVED_KEYS: ReadonlySet<string> = new Set(["get_node_details", "get_all
 const RULES: FieldRules = {
   fields: [VAL, CAUSAL_PAYLOAD],
   body: ["json", "form"],
+};
+
+const PUT_SCHEMA = {
+  ...bodySchema({ val: VAL.schema }, CAUSAL_PAYLOAD),
+  examples: [{ val: "", causal_payload: "" }],
 };
 
 const VIEW_RULES: FieldRules = { fields: [{ name: "type" }, { name: "ip_port" }], body: ["json", "form"] };
@@ -121,7 +120,7 @@ export function kvStoreRoutes(backend: Backend): Route[] {
       described: {
         summary: `Read a key at level ${level}`,
         parameters: parametersOf(CAUSAL_PAYLOAD),
-        requestBody: bodyOf(CAUSAL_PAYLOAD),
+        requestBody: { required: false, content: contentOf(bodySchema({}, CAUSAL_PAYLOAD)) },
         responses: readResponses("KvSuccess", {
           404: `the key does not exist, was deleted or has expired; or ${NO_STORE[404]}`,
         }),
@@ -133,11 +132,11 @@ export function kvStoreRoutes(backend: Backend): Route[] {
       path: PATH,
       described: {
         summary: `Write a key at level ${level}`,
-        description:
+        description: "`val` may be in the query instead of the body. " +
           "In clusters that were started without a cluster file, `/kv-store/update_view?type=add` or " +
           "`type=remove` adds or removes the member at `ip_port`.",
-        parameters: parametersOf(VAL, CAUSAL_PAYLOAD),
-        requestBody: bodyOf(VAL, CAUSAL_PAYLOAD),
+        parameters: parametersOf(CAUSAL_PAYLOAD),
+        requestBody: { required: true, content: contentOf(PUT_SCHEMA) },
         responses: {
           ...readResponses("KvWritten", {
             404: `${NO_STORE[404]}; or no member has the address \`ip_port\``,
@@ -180,12 +179,8 @@ async function updateView(backend: Backend, request: HttpRequest): Promise<HttpR
 }
 
 /** The body of a request, as JSON or as a form. */
-function bodyOf(...fields: readonly DescribedField[]): Record<string, unknown> {
-  const schema = bodySchema({}, ...fields);
-  return {
-    required: false,
-    content: { "application/json": { schema }, "application/x-www-form-urlencoded": { schema } },
-  };
+function contentOf(schema: JsonObject): JsonObject {
+  return { "application/json": { schema }, "application/x-www-form-urlencoded": { schema } };
 }
 
 /**

@@ -54,7 +54,8 @@ const ACQUIRING = [
 
 const HOLDER = {
   name: "holder",
-  description: "`holder` of the answer that has granted the lock; required",
+  description: "`holder` of the answer that has granted the lock",
+  isRequired: true,
   schema: { type: "string" },
 } as const;
 
