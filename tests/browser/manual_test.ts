@@ -31,6 +31,11 @@ browserTest("The manual can be searched and read, on a phone too, and loads noth
     await page.locator(".hits a").first().click();
     assertMatch(await page.locator(":target").innerText(), /exit code/i);
 
+    await page.getByRole("searchbox").fill("replace a dead node");
+    await page.keyboard.press("Enter");
+    await page.locator(".hits a").first().click();
+    assertEquals(await page.locator(":target").innerText(), "One machine is lost");
+
     await page.locator(".pages").getByRole("link", { name: "Concepts" }).click();
     await page.waitForURL(`${base}/manual/concepts`);
     const second = page.locator(".headings a").nth(1);

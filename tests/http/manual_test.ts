@@ -106,6 +106,16 @@ Deno.test("The search answers whole questions among its first results", async ()
     ["SETNX", /^client#coming-from/],
     ["hot reload", /^frameworks#one-client/],
     ["linearisable", /lineariz/],
+    ["replace a dead node", /#one-machine-is-lost/],
+    ["replace a dead server", /#one-machine-is-lost/],
+    ["replace a failed replica", /#one-machine-is-lost/],
+    ["my server crashed", /#one-machine-is-lost/],
+    ["replace a broken drive", /#one-disk-is-lost/],
+    ["add a node", /#add-or-remove/],
+    ["decommission a server", /#add-or-remove/],
+    ["reboot a server", /^operation#stop-and-restart/],
+    ["corrupt data", /#.*damaged-data/],
+    ["failover", /#fail-over/],
   ];
   for (const [question, answer] of questions) {
     const first = (await search(question)).slice(0, 3);

@@ -96,7 +96,9 @@ export class ManualSearch {
       yield;
     }
     const sections = Map.groupBy(found.values(), ({ passage }) => passage.section);
-    const ranked = [...sections.values()].map((own) => rank(own, wanted, names));
+    const choices = wanted.map((term) => [term, ...synonymsOf(term)].map(RegExp.escape).join("|"));
+    const pairs = choices.slice(1).map((choice, at) => new RegExp(` (?:${choices[at]}) (?:${choice}) `));
+    const ranked = [...sections.values()].map((own) => rank(own, wanted, { names, pairs }));
     return ranked.sort((one, other) => other.score - one.score).slice(0, HITS_MAX)
       .map(({ best: { page, section, text } }) => {
         const isAnswer = new Set(wanted).isSubsetOf(new Set(termsOf(section.heading)));
@@ -115,11 +117,15 @@ export class ManualSearch {
 
   /** The passages with a term or its synonyms. An unknown term may be the start of a word, or have a typo. */
   #matches(term: string): SearchResult[] {
-    const boostTerm = (): number => SYNONYM_WEIGHT;
-    const known = [
-      ...this.#index.search(term),
-      ...synonymsOf(term).flatMap((other) => this.#index.search(other, { boostTerm })),
-    ];
+    const lists = [term, ...synonymsOf(term)].map((each) => this.#index.search(each));
+    const rarityOf = (count: number): number => Math.log(1 + this.#passages.length / count);
+    // Score each synonym as if it were the most common word of its group. Otherwise, in a search for "replica", the
+    // few passages that happen to say "node" would outrank all others.
+    const commonRarity = rarityOf(Math.max(...lists.map(({ length }) => length)));
+    const known = lists.flatMap((results, at) => {
+      const weight = at === 0 ? 1 : SYNONYM_WEIGHT * commonRarity / rarityOf(results.length);
+      return results.map((result) => ({ ...result, score: weight * result.score }));
+    });
     if (known.length > 0 || !/^[a-z]{3,20}$/.test(term)) return known;
     return this.#index.search(term, { prefix: true, fuzzy: term.length > 4 && 0.2, maxFuzzy: 2 });
   }
@@ -129,13 +135,12 @@ export class ManualSearch {
 function rank(
   passages: readonly Scored[],
   wanted: readonly string[],
-  names: readonly string[],
+  { names, pairs }: { readonly names: readonly string[]; readonly pairs: readonly RegExp[] },
 ): { best: Passage; score: number } {
-  const pairs = wanted.slice(1).map((term, at) => ` ${wanted[at]} ${term} `);
   const weightOf = (passage: Passage): number =>
     defines(passage, wanted) || names.some((name) => passage.text.includes(name)) ? EXACT_WEIGHT : 1;
   const own = passages.map(({ passage, scores }) => {
-    const gain = PAIR_GAIN * pairs.filter((pair) => passage.sequence.includes(pair)).length;
+    const gain = PAIR_GAIN * pairs.filter((pair) => pair.test(passage.sequence)).length;
     return total(scores) * (1 + gain) * weightOf(passage);
   });
   const top = Math.max(...own);

@@ -1,9 +1,9 @@
 /** Turns the text of pages and of questions into the terms that the search compares. @module */
 import { stemmer } from "stemmer";
 
-/** A word or a number. `disk_full` is two words, and "timed out" and "back up" are one each. */
+/** A word or a number. `disk_full` is two words, and "timed out", "back up" and "fail over" are one each. */
 export const WORD =
-  /\btim(?:e|es|ed|ing)\s+out\b|\bback\s+up\b|[\p{L}\p{N}]+(?:(?<=\d)\.\d+)*(?:['’][a-z]+)?/giu;
+  /\btim(?:e|es|ed|ing)\s+out\b|\bback\s+up\b|\bfail\s+over\b|[\p{L}\p{N}]+(?:(?<=\d)\.\d+)*(?:['’][a-z]+)?/giu;
 
 /**
  * Words that the search ignores. "get", "one", "all", "once" and "not" are not among them, as they matter in
@@ -15,19 +15,27 @@ const STOP_WORDS: ReadonlySet<string> = new Set(
   this to us want was we were what when where which who why will with would you your`).split(/\s+/),
 );
 
-/** Groups of words that the search treats as synonyms. */
+/** Groups of words that the search treats as synonyms. A word with two meanings is in two groups. */
 const SYNONYMS: readonly (readonly string[])[] = [
-  "delete drop remove",
+  "delete drop remove decommission",
   "get read",
   "put write",
   "miss stale old",
-  "replica node server member",
+  "replica node server member machine host vm",
+  "disk drive ssd volume",
+  "replace swap",
   "undo restore recover back",
   "increment counter",
   "retry repeat resend again",
   "expire expiry ttl",
   "secret password",
-  "crash die dead down",
+  "authentication login token",
+  "damaged corrupt",
+  "lock mutex",
+  "watch subscribe",
+  "start boot",
+  "restart reboot",
+  "crash die died dead down lost gone fail failure broken faulty destroyed",
   "error fail failure",
   "add join",
   "stop shutdown",
@@ -40,7 +48,8 @@ const SYNONYMS: readonly (readonly string[])[] = [
 /** The term for a match of `WORD`; undefined for a stop word. */
 export function termOf(word: string): string | undefined {
   const lower = word.toLowerCase();
-  if (/\s/.test(lower)) return lower.endsWith("up") ? "backup" : "timeout";
+  if (/\sout$/.test(lower)) return "timeout";
+  if (/\s/.test(lower)) return stemmer(lower.replace(/\s+/, ""));
   if (/n['’]t$|^cannot$/.test(lower)) return "not";
   const bare = lower.replace(/['’].*/, "");
   return STOP_WORDS.has(bare) ? undefined : stemmer(bare);
@@ -56,5 +65,5 @@ export function namesOf(text: string): string[] {
 }
 
 export function synonymsOf(term: string): string[] {
-  return SYNONYMS.find((group) => group.includes(term))?.filter((other) => other !== term) ?? [];
+  return SYNONYMS.filter((group) => group.includes(term)).flat().filter((other) => other !== term);
 }
