@@ -27,7 +27,8 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
   stale: {
     kind: "quorum",
     task: "Read a stale value.",
-    hint: "Cut both links of r3, and put a new color through r1. Then click r3, and get at ONE.",
+    hint:
+      "Cut both links of r3, and put a new color through r1. When the put is ok, click r3, and get at ONE.",
     why:
       "A get at ONE trusts a single copy, which may have missed a write. With QUORUM for both, a get sees each acknowledged put. That is still not linearizable, as the next challenge shows.",
     manual: ["guarantees", "levels"],
@@ -50,7 +51,8 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
   back: {
     kind: "bare",
     task: "Make QUORUM go back in time: get a new value, and then the old one.",
-    hint: "Isolate r1 and put through it at ONE. Get at QUORUM with r1, and then without it.",
+    hint:
+      "Kill r2 and r3, and put through r1 at ONE. Start r2, and get through it at QUORUM until you see the new color. Then kill r1, start r3, and get at QUORUM until it answers.",
     why:
       "A write that has reached only a minority is in some quorums and not in others. Quorums alone are therefore not linearizable; Raft is.",
     manual: ["guarantees", "levels"],
@@ -69,7 +71,8 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
   lose: {
     kind: "quorum",
     task: "Lose a write that was acknowledged.",
-    hint: "Let only one disk have the write. Killing that replica is not enough.",
+    hint:
+      "Isolate r1, and put through it at ONE. When the put is ok, wipe the disk of r1. Killing it is not enough.",
     why:
       "ONE promises one disk, so the write survives a crash, but not the loss of that disk. A write can also lose against an earlier one from a clock that is ahead.",
     manual: ["guarantees", "levels"],
@@ -89,7 +92,8 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
   siblings: {
     kind: "siblings",
     task: "Make one get return two values.",
-    hint: "Each replica has its own client. Let two of them put without seeing each other's value.",
+    hint:
+      "Each replica has its own client. Put through r1, and then through r2, whose client has not seen that value. When both are ok, get.",
     why:
       "Neither vector clock includes the other write, so the store keeps both as siblings. A put after a get has seen them all, and replaces them.",
     manual: ["guarantees", "conflicting-writes"],
@@ -104,7 +108,7 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
   hint: {
     kind: "hints",
     task: "Let a hint repair a copy.",
-    hint: "Put while a replica is dead, and then start it.",
+    hint: "Kill r3, and put through r1. When the put is ok, start r3.",
     why:
       "The coordinator notes each write that a replica has missed. It delivers these hints when the replica is back.",
     manual: ["course", "cassandra-like"],
@@ -114,7 +118,7 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
   read: {
     kind: "reads",
     task: "Let a read repair a copy.",
-    hint: "Let a replica miss a put. When it is back, get the key.",
+    hint: "Kill r3, and put through r1. When the put is ok, start r3, and get at ALL until it answers.",
     why:
       "The coordinator of a get compares the answers, and sends the newest version to the replicas that lack it. A key that nobody reads stays stale.",
     manual: ["course", "cassandra-like"],
@@ -124,7 +128,7 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
   merkle: {
     kind: "trees",
     task: "Let a Merkle tree repair a copy.",
-    hint: "Let a replica miss a put, bring it back, and wait.",
+    hint: "Kill r3, and put through r1. When the put is ok, start r3, and wait.",
     why:
       "Replicas compare trees of hashes every few seconds, and follow the branches that differ. So they find a stale key without sending the others.",
     manual: ["experiments", "merkle-trees"],
@@ -135,7 +139,8 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
   deposed: {
     kind: "strong",
     task: "Try to make a deposed leader lie to a LINEARIZABLE get.",
-    hint: "Isolate the leader, wait for the election, and put through the new leader. Then ask the old one.",
+    hint:
+      "Isolate the leader, wait for the election, and put through the new leader. When the put is ok, get through the old one.",
     why:
       "It did not answer from its old copy: a leader answers only after a majority has confirmed that it still leads. At ONE you would have got the old value.",
     manual: ["guarantees", "strong-keyspaces"],
@@ -147,13 +152,10 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
   },
 };
 
-/**
- * Whether a run meets its challenge at this moment. The challenge is checked only every 100 ms of simulated time, and
- * the result is false in between.
- */
+/** Whether a run meets its challenge at this moment. */
 export function meetsChallenge(run: Run): boolean {
   const challenge = CHALLENGES[run.plan.challenge];
-  return run.nowMs % 100 === 0 && challenge?.kind === run.plan.kind && challenge.isMet(run);
+  return challenge?.kind === run.plan.kind && challenge.isMet(run);
 }
 
 /**

@@ -1,7 +1,9 @@
 /** The state of the page: the current run, its playback, and the user's choices. @module */
+import { counted } from "../base/counted.ts";
 import type { Level } from "../protocol/level.ts";
 import { COLORS } from "../view/pictures/markup.ts";
 import { CHALLENGES, meetsChallenge } from "./challenges.ts";
+import { CHOSEN, encodeChoices, parseChoices } from "./choices.ts";
 import { type Action, ACTIONS_MAX, encodeLink, parseLink, type Plan, RUN_MS_MAX } from "./plan.ts";
 import { FIRST_KEY, Run, STEP_MS } from "./run.ts";
 import { Solutions, SOLVED } from "./solutions.ts";
@@ -23,7 +25,7 @@ export interface Browser {
 
 export class Player {
   run!: Run;
-  solved!: Solutions;
+  readonly solved = new Solutions();
   /** The message whose content the page shows, because the user has clicked it. */
   flight: Flight | undefined;
   /** Whether this run has met its challenge. */
@@ -53,6 +55,8 @@ export class Player {
   #next: Plan | undefined;
   readonly #actions: Action[] = [];
   #awaitsMessage = false;
+  /** Whether the run has yet to reach the time of the link that was opened. */
+  #isOpening = false;
   #putCount = 0;
 
   constructor(browser: Browser, link: string) {
@@ -62,20 +66,29 @@ export class Player {
 
   get isSeeking(): boolean {
     const hasWorkLeft = this.#next !== undefined || this.#actions.length > 0 || this.solved.isChecking;
-    if (hasWorkLeft) return true;
+    if (hasWorkLeft || this.#isOpening) return true;
     return !this.isPlaying && this.run.nowMs !== Math.ceil(this.shownMs / STEP_MS) * STEP_MS;
   }
 
+  /** Opens a link. The solutions of earlier links stay. */
   open(address: string): void {
-    const [link = "", ...claims] = address.split(SOLVED);
-    this.solved = new Solutions(claims);
+    const [runs = "", chosen = ""] = address.split(CHOSEN);
+    const [link = "", ...claims] = runs.split(SOLVED);
+    const keptCount = this.solved.claim(claims);
     const parsed = parseLink(link, Object.keys(CHALLENGES));
     this.#begin(parsed.ok ? parsed.value.plan : { ...FIRST, actions: [] });
+    if (keptCount > 0) {
+      this.notice = `The page has kept ${
+        counted(keptCount, "solution")
+      } from earlier in this tab, which this link lacks.`;
+    }
     if (parsed.ok) {
       const { plan, atMs } = parsed.value;
       this.shownMs = atMs;
+      this.#isOpening = true;
       this.isPlaying = atMs === 0;
       this.key = lastKey(plan, atMs) ?? FIRST_KEY;
+      Object.assign(this, parseChoices(chosen, plan.kind));
     } else if (link !== "") {
       this.notice = `This link cannot be read at “${parsed.failure.slice(0, 60)}”, so here is a new cluster.`;
     }
@@ -169,18 +182,27 @@ export class Player {
       if (this.isPlaying) this.shownMs = Math.min(RUN_MS_MAX, this.shownMs + realMs * this.speed);
       this.#planActions();
     }
-    const endMs = browser.nowMs() + FRAME_MS * (this.isPlaying ? 1 : 8);
+    const endMs = browser.nowMs() + FRAME_MS * (this.isPlaying && !this.#isOpening ? 1 : 8);
     while (run.nowMs < this.shownMs && browser.nowMs() < endMs) await this.#step();
     if (this.#next !== undefined) return;
-    if (!run.replica(this.through).isMember) this.through = "r1";
+    if (run.nowMs >= this.shownMs) this.#isOpening = false;
+    if (!this.#isOpening && !run.replica(this.through).isMember) this.through = "r1";
     this.furthestMs = Math.max(this.furthestMs, this.shownMs);
+    // Save also while a playing run lags behind. Otherwise a reload on a slow machine would undo the last clicks.
+    if (!this.isSeeking) this.#saveLink();
     if (run.nowMs < this.shownMs) return;
     this.#awaitsMessage = false;
     if (run.nowMs >= RUN_MS_MAX) {
       this.isPlaying = false;
       this.notice = FULL;
     }
-    browser.setLink(encodeLink(run.plan, run.nowMs) + this.solved.encode());
+  }
+
+  #saveLink(): void {
+    const atMs = Math.ceil(this.shownMs / STEP_MS) * STEP_MS;
+    this.browser.setLink(
+      encodeLink(this.run.plan, atMs) + this.solved.encode() + CHOSEN + encodeChoices(this),
+    );
   }
 
   #planActions(): void {

@@ -6,6 +6,7 @@ import type { Violation } from "../checker/verdict.ts";
 import { clusterPicture, type DrawnReplica } from "../view/pictures/cluster.ts";
 import { type Child, h, type Markup } from "../view/pictures/markup.ts";
 import { CHALLENGES } from "./challenges.ts";
+import { SPEEDS } from "./choices.ts";
 import { requestDiagram, violationDiagram } from "./diagrams.ts";
 import { chip, logs, mechanisms } from "./mechanisms.ts";
 import { outageOf } from "./outage.ts";
@@ -23,7 +24,6 @@ import type { Player } from "./player.ts";
 import { type Asked, KEYSPACE, type Run, STEP_MS } from "./run.ts";
 import { type Flight, MESSAGE_KINDS } from "./traffic.ts";
 
-const SPEEDS = [[0.05, "slow motion"], [0.25, "¼ speed"], [1, "real time"], [4, "4 × speed"]] as const;
 const REQUESTS_MAX = 8;
 const ELECTION_NOTE =
   "The line around a replica is its election timer, which the leader's messages restart. " +
@@ -217,10 +217,10 @@ function stage({ run, key, through, shownMs, showsHeartbeats, browser }: Player)
   return clusterPicture(replicas, { isCut, mayCut: true, messages });
 }
 
-function openedMessage(player: Player, { from, to, kind, isAnswer, message }: Flight): Markup {
+function openedMessage(player: Player, { serial, from, to, kind, isAnswer, message }: Flight): Markup {
   return h(
     "section.opened",
-    {},
+    { "data-news": serial },
     h(
       "div.row",
       {},
@@ -280,7 +280,7 @@ function faults(player: Player): Markup {
 function time(player: Player): Markup {
   const { run, isPlaying, shownMs, furthestMs } = player;
   return h(
-    "div.row.bar",
+    "div.row.bar.time",
     {},
     button(isPlaying ? "Stop time" : "Play", () => player.isPlaying = !isPlaying, {
       class: !isPlaying && "primary",
@@ -313,10 +313,7 @@ function challenge(player: Player): Markup {
     })
   );
   const { task, hint, why, manual } = CHALLENGES[chosen] ?? {};
-  // Ask the challenge itself too, because `player.isMet` is updated only every 100 ms of the run. Otherwise the page
-  // could report a near miss for a challenge that is already met.
-  const isOpen = !player.isMet && CHALLENGES[chosen]?.isMet(player.run) === false;
-  const miss = isOpen && CHALLENGES[chosen]!.nearMiss(player.run);
+  const miss = !player.isMet && CHALLENGES[chosen]?.nearMiss(player.run);
   const next = names.find((name) => !player.solved.has(name));
   const body = (): Child[] => {
     if (manual === undefined) {
@@ -326,7 +323,7 @@ function challenge(player: Player): Markup {
     }
     if (player.isMet) {
       return [
-        h("p", { id: "solved" }, h("b.good", {}, "Solved. "), why),
+        h("p", { id: "solved", "data-news": "solved" }, h("b.good", {}, "Solved. "), why),
         h(
           "div.row",
           {},

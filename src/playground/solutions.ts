@@ -12,10 +12,21 @@ export const SOLVED = "&solved=";
 
 export class Solutions {
   readonly #links = new Map<string, string>();
-  readonly #claims: string[];
+  readonly #claims: string[] = [];
 
-  constructor(claims: readonly string[]) {
-    this.#claims = claims.slice(0, Object.keys(CHALLENGES).length);
+  /**
+   * Adds the solutions of a link, which `checkNext` will check. Returns the number of challenges that are solved
+   * already, and for which the link claims no solution.
+   */
+  claim(claims: readonly string[]): number {
+    const names = Object.keys(CHALLENGES);
+    const taken = claims.slice(0, names.length);
+    const known = new Set([...this.#links.values(), ...this.#claims]);
+    this.#claims.push(...taken.filter((link) => !known.has(link)));
+    const claimed = taken.map((link) => parseLink(link, names)).flatMap((each) =>
+      each.ok ? each.value.plan.challenge : []
+    );
+    return [...this.#links.keys()].filter((name) => !claimed.includes(name)).length;
   }
 
   get count(): number {

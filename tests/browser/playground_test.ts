@@ -301,33 +301,106 @@ browserTest(
   },
 );
 
-browserTest(
-  "After a reload, the playground suggests a new color, so the first hint works",
-  async () => {
+/** Defines a test with the playground from a file. */
+function playgroundTest(name: string, body: (page: Page, url: string) => Promise<void>): void {
+  browserTest(name, async () => {
     const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
     try {
       await using browser = await launch();
-      const page = await browser.newPage({
-        offline: true,
-        viewport: { width: 1300, height: 900 },
-      });
-      await page.goto(pathToFileURL(await writePlayground(directory)).href);
-      // Back takes back the put of green, so the number of puts does not tell which colors were used.
-      await click(page, "Back, Put, +3 s, Put, Back, Put, +3 s");
-      await page.waitForURL(/at=6\d{3}&.*purple/);
-      await page.reload();
-      await settled(page);
-      assertEquals(await page.getByLabel("Value").inputValue(), "green");
-      await click(page, "Put, +3 s");
-      assertEquals(await page.getByLabel("Value").inputValue(), "pink");
-      await click(page, "r1 r3, r2 r3, Put, +3 s, r3, ONE, Get, +3 s");
-      assertEquals(await page.locator("#solved").count(), 1);
-      const folder = Deno.env.get("SCREENSHOTS");
-      if (folder !== undefined) {
-        await page.screenshot({ path: `${folder}/playground-reloaded.png` });
-      }
+      const page = await browser.newPage({ offline: true, viewport: { width: 1300, height: 900 } });
+      await body(page, pathToFileURL(await writePlayground(directory)).href);
     } finally {
       await Deno.remove(directory, { recursive: true });
     }
-  },
-);
+  });
+}
+
+/** The clicks that each hint asks for. `ok` waits for a request, and repeats it while it fails. */
+const HINT_CLICKS: Readonly<Record<string, string>> = {
+  stale: "r1 r3, r2 r3, Put, ok, r3, ONE, Get",
+  back: "r2, Kill, r3, Kill, r1, ONE, Put, ok, r2, Start, QUORUM, Get, ok, r1, Kill, r3, Start, Get, ok",
+  lose: "Isolate, ONE, Put, ok, Wipe disk",
+  siblings: "Put, ok, r2, Put, ok, Get",
+  hint: "r3, Kill, r1, Put, ok, r3, Start",
+  read: "r3, Kill, r1, Put, ok, r3, Start, ALL, Get, ok",
+  merkle: "r3, Kill, r1, Put, ok, r3, Start",
+  deposed: "old, Isolate, election, new, Put, ok, old, Get",
+};
+
+playgroundTest("Each hint solves its challenge, also with a reload after each step", async (page, url) => {
+  for (const [at, name] of Object.keys(CHALLENGES).entries()) {
+    // Begin without solutions, because each reload would replay them.
+    await page.goto("about:blank");
+    await page.goto(url);
+    await page.getByLabel("Speed").selectOption("real time");
+    const leaders = new Map<string, string>();
+    const steps = [`Challenge ${at + 1}`, ...HINT_CLICKS[name]!.split(", ")];
+    for (const [index, step] of steps.entries()) {
+      if (step === "election") {
+        await page.locator(`.replica.well:not([data-pick=${leaders.get("old")}])`, { hasText: "leader" }).waitFor();
+      } else if (step === "ok") {
+        const outcome = page.locator(".requests li:first-child button > :last-child", { hasNotText: /waiting|Play/ });
+        while (/failed|may have/.test(await outcome.innerText())) await click(page, steps[index - 1]!);
+      } else await click(page, step, leaders);
+      await page.reload();
+      await settled(page);
+    }
+    await page.locator("#solved").waitFor();
+  }
+});
+
+const STALE_COPY = "seed=1&replicas=3&kind=quorum&challenge=stale&at=510&do=0,isolate,r3&do=0,put,r1,TWO,color,red";
+
+playgroundTest("A solution counts while time is stopped, and outlasts other links", async (page, url) => {
+  await page.goto(`${url}#${STALE_COPY}`);
+  await click(page, "r3, ONE, Get");
+  while (await page.getByText("press Play").count() > 0) await click(page, "Slow");
+  assertEquals(await page.locator("#solved").count(), 1);
+
+  await page.goto(`${url}#seed=1&replicas=3&kind=strong&challenge=&at=100`);
+  await page.getByRole("alert").getByText("1 solution from earlier in this tab").waitFor();
+  const lost = "seed=1&replicas=3&kind=quorum&challenge=lose&at=900&do=0,isolate,r1&do=0,put,r1,ONE,k,v&do=200,wipe,r1";
+  await page.goto(`${url}#${STALE_COPY}${SOLVED}${lost}`);
+  await page.getByText("2 of 8 solved").waitFor();
+  await page.waitForURL(/solved=.*solved=/);
+  await page.reload();
+  await page.getByText("2 of 8 solved").waitFor();
+});
+
+playgroundTest("On a phone, an opened message, the time's buttons and Solved are in view", async (page, url) => {
+  const height = 664;
+  await page.setViewportSize({ width: 390, height });
+  const assertInView = async (name: string, ...selectors: string[]): Promise<void> => {
+    const folder = Deno.env.get("SCREENSHOTS");
+    if (folder !== undefined) await page.screenshot({ path: `${folder}/playground-${name}.png` });
+    for (const selector of selectors) {
+      const box = (await page.locator(selector).boundingBox())!;
+      assert(box.y >= 0 && box.y + box.height <= height, `${selector} is at ${box.y}`);
+    }
+  };
+  const next = "button:text('Next message')";
+  await page.goto(`${url}#${STALE_COPY}`);
+  await settled(page);
+  await assertInView("start", next, "svg.cluster");
+  await click(page, "Put, Next message");
+  await page.locator("circle.message.write").first().press("Enter");
+  await settled(page);
+  await assertInView("message", next, ".opened");
+  await click(page, "r3, ONE, Get, +3 s");
+  await assertInView("solved", next, "#solved");
+  assertEquals(await page.evaluate("document.documentElement.scrollWidth"), 390);
+});
+
+playgroundTest("After a reload, the playground suggests a new color, so the first hint works", async (page, url) => {
+  await page.goto(url);
+  // Back takes back the put of green, so the number of puts does not tell which colors were used.
+  await click(page, "Back, Put, +3 s, Put, Back, Put, +3 s");
+  await page.waitForURL(/at=6\d{3}&.*purple/);
+  await page.reload();
+  await settled(page);
+  assertEquals(await page.getByLabel("Value").inputValue(), "green");
+  await click(page, "Put, +3 s");
+  assertEquals(await page.getByLabel("Value").inputValue(), "pink");
+  await click(page, "r1 r3, r2 r3, Put, +3 s, r3, ONE, Get, +3 s");
+  assertEquals(await page.locator("#solved").count(), 1);
+});
