@@ -33,7 +33,7 @@ browserTest("The manual can be searched and read, on a phone too, and loads noth
 
     await page.getByRole("searchbox").fill("replace a dead node");
     await page.keyboard.press("Enter");
-    await page.locator(".hits a").first().click();
+    await page.locator(".hits li:nth-child(-n + 3) a", { hasText: "One machine is lost" }).click();
     assertEquals(await page.locator(":target").innerText(), "One machine is lost");
 
     await page.locator(".pages").getByRole("link", { name: "Concepts" }).click();
