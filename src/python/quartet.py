@@ -486,14 +486,13 @@ class Client:
     def count(self, prefix: str = "", *, after: Key | None = None, before: Key | None = None,
               level: str | None = None) -> int:
         """Counts the keys that `keys` would yield."""
-        # Count page by page, because a replica that counts all keys is silent for as long as a frozen one.
-        query, total = _range(prefix, after, before, level), 0
-        while True:
-            page = self._call("GET", _path("/keys", **query))
-            total += len(page["entries"])
-            if not page["more"]:
-                return total
-            query["after"] = page["last"]
+        path = self._root + _path("/count", **_range(prefix, after, before, level))
+        # Give a replica that is not frozen the whole timeout, because it answers only once it has counted all keys.
+        [answer] = self._settle(lambda url, _, limit: [self._attempt(url, "GET", path, None, limit, is_long=True)],
+                                [False], repeats=False)
+        if "code" in answer:
+            raise _error_of(answer)
+        return int(answer["count"])
 
     def delete_prefix(self, prefix: str, *, level: str | None = None) -> int:
         """Deletes the keys that start with `prefix`, and returns their number. This is not atomic."""
@@ -924,7 +923,9 @@ class Client:
 
     def _break_if_frozen(self, url: str, sock: socket.socket, answered: threading.Event) -> None:
         """Ends the wait for a long request once its replica no longer answers others."""
-        while not answered.wait(self._patience):
+        pause = self._patience / 10
+        while not answered.wait(pause):
+            pause = self._patience
             health = self._attempt(url, "GET", "/healthz", None, self._patience)
             if health.get("code") == "connection_lost" and not answered.is_set():
                 with suppress(OSError):
