@@ -38,6 +38,8 @@ export class RateLimitStore {
   #windowMs = 60_000;
   /** The window and any limit of the limiter, as a part of the keys; "" before `init`. */
   #terms = "";
+  /** Why `init` has refused a second limiter. express-rate-limit 8 only logs that error, so each later call fails too. */
+  #refusal: Error | undefined;
 
   constructor(options: RateLimitStoreOptions) {
     const { client, prefix } = requireOptions("RateLimitStore", options, {
@@ -53,19 +55,29 @@ export class RateLimitStore {
     return this.#prefix + this.#terms;
   }
 
-  /** Called by express-rate-limit. */
+  /** Called by express-rate-limit. Throws if a different limiter has this store, because hits do not name their limiter. */
   init(options: { readonly windowMs: number; readonly limit?: unknown }): void {
     // Put the window into the keys, because a counter expires with the window of the limiter that has created it. Add
     // the limit only under the default prefix: limiters that name the same prefix may count together on purpose.
     this.#windowMs = clampTtl(options.windowMs);
     const limit = Number(options.limit);
     const hasLimit = this.#hasDefaultPrefix && Number.isFinite(limit);
-    this.#terms = hasLimit ? `${this.#windowMs}-${limit}/` : `${this.#windowMs}/`;
+    const terms = hasLimit ? `${this.#windowMs}-${limit}/` : `${this.#windowMs}/`;
+    this.#terms ||= terms;
+    if (terms === this.#terms) return;
+    this.#refusal = new Error(
+      "RateLimitStore: a different limiter already has this store; give each limiter a new RateLimitStore",
+    );
+    throw this.#refusal;
   }
 
-  async get(key: string): Promise<Hits | undefined> {
-    const entry = await this.#client.entry(this.#keyOf(key));
-    return entry && hitsIn(entry);
+  /** The hits of one key. A store that belongs to no limiter returns the most hits among the limiters of its prefix. */
+  get(key: string): Promise<Hits | undefined> {
+    return asOneCall(this.#client, async (client) => {
+      const entries = await Promise.all((await this.#keysOf(client, key)).map((each) => client.entry(each)));
+      const hits = entries.flatMap((entry) => entry === undefined ? [] : hitsIn(entry));
+      return hits.sort((a, b) => b.totalHits - a.totalHits)[0];
+    });
   }
 
   async increment(key: string): Promise<Hits> {
@@ -100,11 +112,7 @@ export class RateLimitStore {
   resetKey(key: string): Promise<void> {
     return reset(() =>
       asOneCall(this.#client, async (client) => {
-        await client.delete(this.#keyOf(key));
-        if (this.#terms !== "") return;
-        for await (const folder of client.keys(this.#prefix, { separator: "/" })) {
-          if (TERMS.test(folder.slice(this.#prefix.length))) await client.delete(folder + key);
-        }
+        for (const each of await this.#keysOf(client, key)) await client.delete(each);
       })
     );
   }
@@ -114,7 +122,18 @@ export class RateLimitStore {
   }
 
   #keyOf(name: string): string {
+    if (this.#refusal !== undefined) throw this.#refusal;
     return this.prefix + name;
+  }
+
+  /** The key of a counter and, if this store belongs to no limiter, those of all limiters of its prefix. */
+  async #keysOf(client: KvClient, name: string): Promise<string[]> {
+    const keys = [this.#keyOf(name)];
+    if (this.#terms !== "") return keys;
+    for await (const folder of client.keys(this.#prefix, { separator: "/" })) {
+      if (TERMS.test(folder.slice(this.#prefix.length))) keys.push(folder + name);
+    }
+    return keys;
   }
 
   /**

@@ -9,8 +9,8 @@
 
 const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
 
-/** Matches each JSON text with a number that JavaScript would write differently, and some other texts. */
-const MAY_DIFFER = /\d[.eE]|\d{16}|-0/;
+/** Matches each number of a JSON text, and some parts of its strings. */
+const NUMBER = /(?<=^|[\s:,[])-?\d[\d.eE+-]*(?=$|[\s,\]}])/g;
 
 /** Decimal numbers with at most this many significant digits are those that a program may well write by itself. */
 const SHORT_DIGITS_MAX = 15;
@@ -50,8 +50,7 @@ export class StoredNumbers {
 
   /** Like `JSON.parse`. */
   parse(text: string): unknown {
-    const plain = JSON.parse(text);
-    if (!MAY_DIFFER.test(text) || JSON.stringify(plain) === text) return plain;
+    if (text.matchAll(NUMBER).every(([source]) => String(Number(source)) === source)) return JSON.parse(text);
     const record = this.#record.bind(this);
     const root = JSON.parse(text, function (name, value, context?: { source: string }): unknown {
       record({ holder: this, name, source: context!.source }, value);
@@ -85,12 +84,12 @@ export class StoredNumbers {
   #index(value: number, numbers: readonly StoredNumber[]): void {
     if (numbers.every(({ source }) => source === String(value))) return;
     const { source } = numbers[0]!;
-    const isAmbiguous = new Set(numbers.map((each) => digitsOf(each.source))).size > 1;
+    const isAmbiguous = new Set(numbers.map((each) => surplusDigits(each.source, value))).size > 1;
     if (isAmbiguous) numbers.forEach((number) => this.#watch(number, value));
     this.#spellings.set(value, {
       byPath: new Map(numbers.map((each) => [this.#pathOf(each), each.source])),
       byLabel: new Map(numbers.map((each) => [this.#labelOf(each), each.source])),
-      rounded: digitsOf(source) === digitsOf(String(value)) ? undefined : source,
+      rounded: surplusDigits(source, value) === undefined ? undefined : source,
       isAmbiguous,
       writtenCount: 0,
     });
@@ -150,6 +149,14 @@ function isObject(value: unknown): value is object {
 function digitsOf(source: string): string {
   const digits = source.replace(/[eE].*|[-.]/g, "");
   return /[1-9](\d*[1-9])?/.exec(digits)?.[0] ?? "";
+}
+
+/** The digits of a stored number, unless it is just a spelling of `value`, such as C writes with the format %.17g. */
+function surplusDigits(source: string, value: number): string | undefined {
+  const digits = digitsOf(source);
+  if (digits === digitsOf(String(value))) return undefined;
+  const isFraction = Number.isFinite(value) && !Number.isInteger(value);
+  return isFraction && digits === digitsOf(value.toPrecision(17)) ? undefined : digits;
 }
 
 function isShort(value: number): boolean {

@@ -61,9 +61,20 @@ Deno.test("The JSON methods refuse an object whose content they would store as {
       return this.#items.includes(item);
     }
   })();
-  for (
-    const value of [new URLSearchParams("a=b"), new FormData(), new Response(), [1].values(), hidden, cart]
-  ) {
+  // A compiler for an older target turns a private field into a WeakMap.
+  const compiled = new (class {
+    add(amount: number): void {
+      cents.set(this, amount);
+    }
+  })();
+  const accented = new (class {
+    #état = 1;
+    next(): number {
+      return this.#état++;
+    }
+  })();
+  const builtIn = [new URLSearchParams("a=b"), new FormData(), new Response(), [1].values()];
+  for (const value of [...builtIn, hidden, cart, compiled, accented]) {
     await assertRejects(() => kv.putJson("k", [{ value }]), TypeError, '"value"');
   }
   const withHeaders = (): object => ({ sent: new Headers({ a: "b" }) });

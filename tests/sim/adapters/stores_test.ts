@@ -239,7 +239,7 @@ Deno.test("Only equal rate limiters share their counters, in one program or in t
   }
 });
 
-Deno.test("A store without a limiter resets a visitor for all limiters of its prefix", async () => {
+Deno.test("A store without a limiter finds and resets a visitor for all limiters of its prefix", async () => {
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
   const client = await cluster.connect({ keyspace: "ledger" });
   for (const prefix of [undefined, "rate/login/"]) {
@@ -247,6 +247,17 @@ Deno.test("A store without a limiter resets a visitor for all limiters of its pr
     store.init({ windowMs: 60_000, limit: 5 });
     await store.increment("ann");
   }
+  assertEquals((await new RateLimitStore({ client }).get("ann"))?.totalHits, 1);
   await new RateLimitStore({ client }).resetKey("ann");
   assertEquals(await Array.fromAsync(client.keys()), ["rate/login/60000/ann"]);
+});
+
+Deno.test("A store that two different limiters share counts for neither", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
+  const store = new RateLimitStore({ client: await cluster.connect({ keyspace: "ledger" }) });
+  store.init({ windowMs: 900_000, limit: 5 });
+  store.init({ windowMs: 900_000, limit: 5 });
+  await store.increment("ann");
+  assertThrows(() => store.init({ windowMs: 300, limit: 100 }), Error, "new RateLimitStore");
+  await assertRejects(() => store.increment("ann"), Error, "new RateLimitStore");
 });

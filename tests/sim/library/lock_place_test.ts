@@ -1,6 +1,6 @@
 /** Tests of a lock's waiter whose place in the line lives shorter than the lock, as over HTTP. @module */
 import { assert, assertEquals } from "@std/assert";
-import type { Calls } from "../../../src/client/library/calls.ts";
+import { Calls } from "../../../src/client/library/calls.ts";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
 import { acquire, type Lock } from "../../../src/client/library/lock.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
@@ -12,11 +12,24 @@ function start(): Promise<SimCluster> {
   return SimCluster.start({ seed: 1, replicas: 3, keyspace: { ledger: { keys: "text", mode: "strong" } } });
 }
 
+/** The private `Calls` of a client, to which `update` hands its options. */
+async function callsOf(kv: KvClient): Promise<Calls> {
+  const { limitsOf } = Calls.prototype;
+  const found: Calls[] = [];
+  Calls.prototype.limitsOf = function (...args): ReturnType<typeof limitsOf> {
+    found.push(this);
+    return limitsOf.apply(this, args);
+  };
+  const updated = kv.update("unused", () => undefined);
+  Calls.prototype.limitsOf = limitsOf;
+  await updated;
+  return found[0]!;
+}
+
 /** Acquires the lock as the HTTP route does, which leaves the renewals to its caller. */
 async function grant(kv: KvClient): Promise<Lock> {
-  const [calls, keyspace]: [Calls, string] = Reflect.get(kv, Symbol.for("quartet.originOfClient"))(kv);
   const options = { ttlMs: TTL_MS, placeTtlMs: PLACE_TTL_MS, isTry: false };
-  const lock = await acquire({ calls, keyspace }, "door", options);
+  const lock = await acquire({ calls: await callsOf(kv), keyspace: "ledger" }, "door", options);
   lock.stopRenewing();
   return lock;
 }
