@@ -33,8 +33,8 @@ from dataclasses import dataclass
 from datetime import timedelta
 from functools import wraps
 from http.client import BadStatusLine, HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
-from typing import (Any, Callable, Collection, ContextManager, Final, Generator, ItemsView, Iterable, Iterator,
-                    Mapping, NamedTuple, TypeVar, Union, ValuesView, cast)
+from typing import (Any, Callable, ContextManager, Final, Generator, ItemsView, Iterable, Iterator, Mapping,
+                    NamedTuple, TypeVar, Union, ValuesView, cast)
 from urllib.parse import quote, urlencode, urlsplit
 
 __version__ = "0.16.0"
@@ -43,6 +43,7 @@ Key = Union[str, int]  # an integer in a keyspace with byte keys
 Duration = Union[float, timedelta, str]  # seconds, or text with a unit, such as "30m"
 Json = dict[str, Any]
 _Function = TypeVar("_Function", bound=Callable[..., Any])
+_Value = TypeVar("_Value")
 
 # The errors after which another attempt, at another replica, may succeed.
 _TEMPORARY = {"unavailable", "no_leader", "overloaded", "disk_full", "memory_full", "clock_skew", "timeout",
@@ -66,6 +67,8 @@ _BODY_MAX = 65536  # a replica accepts a body of this size, whatever its setting
 _TXN_PARTS_MAX = 128  # the most operations in a branch of a transaction
 _STAMPS_PER_MS = 2048
 _READING_AGE_MAX = 10  # an older reading of the replicas' clock is renewed, because that clock may have stood still
+_SILENCE_MAX = 5  # a watch is no longer current after this many seconds without an event; a replica sends one in four
+_NEVER = (-math.inf, -math.inf)  # the clocks of something that has not happened
 _NO_VERSION = 2**53 - 1  # no key has this version
 
 
@@ -116,10 +119,7 @@ class Entry:
     @property
     def value(self) -> str | None:
         """The value; None if the key is missing. Raises `conflict` if there are several."""
-        if len(self.values) > 1:
-            message = f"key {self.key!r} has {len(self.values)} siblings; use the values and the context of read()"
-            raise QuartetError(_failure("conflict", message))
-        return self.values[0] if self.values else None
+        return _only(self.key, self.values) if self.values else None
 
     @property
     def condition(self) -> Json:
@@ -429,7 +429,7 @@ class Client:
         def ask(url: str, pending: list[int], limit: float) -> list[Json]:
             nonlocal span
             fence = order.deadline_in(min(span, limit))
-            sent = [order.stamped(requests[at], fence) for at in pending]
+            sent = [requests[at] if url in order.unbounded else order.stamped(requests[at], fence) for at in pending]
             with order.fencing(sent, fence) as answers:
                 first = self._attempt_batch(url, sent, level, limit)
                 # Send a refused request again without its bounds, because a replica of 0.15.0 does not know them.
@@ -437,6 +437,9 @@ class Client:
                 plain = [requests[at] for at in itertools.compress(pending, refused)]
                 second = iter(self._attempt_batch(url, plain, level, limit) if plain else [])
                 answers += [next(second) if is_refused else answer for answer, is_refused in zip(first, refused)]
+            # Omit the bounds for a while only if that has helped, because the request itself may have been malformed.
+            if any("code" not in answer for answer in itertools.compress(answers, refused)):
+                order.unbounded.add(url)
             for request, answer in zip(sent, answers):
                 if "clock_stamp" in answer:
                     order.on_clock(answer["clock_stamp"])
@@ -970,28 +973,24 @@ class Cache(Mapping[str, str]):
 
     def __getitem__(self, key: str) -> str:
         with self._loaded() as copy:
-            entry = copy.entry(key)
-        if entry.value is None:
-            raise KeyError(key)
-        return entry.value
+            return _only(key, copy.unexpired([key])[key])[0]
 
     def __contains__(self, key: object) -> bool:
         with self._loaded() as copy:
-            return bool(copy.entry(key).values)
+            return key in copy.unexpired([key])
 
     def __len__(self) -> int:
         with self._loaded() as copy:
-            return len(copy.keys())
+            return len(copy.unexpired())
 
     def __iter__(self) -> Iterator[str]:
         with self._loaded() as copy:
-            return iter(list(copy.keys()))
+            return iter(list(copy.unexpired()))
 
     def copy(self) -> dict[str, str]:
         """All keys and values as of one moment."""
         with self._loaded() as copy:
-            entries = map(copy.entry, copy.entries or ())
-            return {cast(str, entry.key): entry.value for entry in entries if entry.value is not None}
+            return {key: _only(key, values)[0] for key, values in copy.unexpired().items()}
 
     def items(self) -> ItemsView[str, str]:
         return self.copy().items()
@@ -1010,17 +1009,23 @@ class Cache(Mapping[str, str]):
         if time.monotonic() - copy.loaded > 1 and _stops_idle_threads():
             copy = client._copies[name] = copy.successor()
         with copy.changed:
-            # If old entries stand in, wait in full only once, so that an outage does not stall every read.
-            patience = client.timeout if copy.stop is None or copy.entries is None else 0.1
+            now = time.monotonic()
+            if copy.stop is None or copy.entries is None:
+                copy.deadline = now + client.timeout
+            # If old entries stand in, wait in full only once, so that an outage does not stall every read. Then wait
+            # briefly each second, because the thread has no other time to notice the end of the outage.
+            elif now > copy.deadline + 1:
+                copy.deadline = now + 0.1
             if copy.stop is None:
                 # Give the thread a client of its own, and close that when this one is collected. Otherwise each task
                 # of a process pool, which gets a new copy of the client, would leave a thread and a watch behind.
                 follower = shallow_copy(client)
+                follower._url = copy.url or client._url
                 threading.Thread(target=copy.follow, args=(follower, self._prefix), daemon=True).start()
                 copy.stop = weakref.finalize(client, follower.close)
                 if client._closed:
                     follower.close()
-            if not copy.changed.wait_for(lambda: copy.is_settled() or client._refusal(), patience):
+            if not copy.changed.wait_for(lambda: copy.is_settled() or client._refusal(), copy.deadline - now):
                 client._suspect_outage()
             if client._closed:
                 raise QuartetError(_CLOSED)
@@ -1039,13 +1044,16 @@ class _Copy:
         # The values of each key, and when they expire. None before the first load, and after a lasting error.
         self.entries: dict[Any, list[tuple[str, float]]] | None = None
         self.order: _Order | None = None  # has the replicas' clock; None until a value has a TTL
+        self.url: str | None = None  # the replica that has served the last load
+        self.heard = _NEVER  # when the watch last showed that the entries are current
+        self.deadline = 0.0  # until when reads wait for the load
         self.loaded = math.inf  # when the first load of this copy has ended
         self.failure: Json | None = None  # why the last watch has ended
 
     def successor(self) -> _Copy:
         """Ends the watch. Returns a new copy, which shows the present entries until it is loaded."""
         copy = _Copy()
-        copy.entries, copy.order = shallow_copy(self.entries), self.order
+        copy.entries, copy.order, copy.url = shallow_copy(self.entries), self.order, self.url
         if self.stop is not None:
             self.stop()
         return copy
@@ -1055,18 +1063,15 @@ class _Copy:
         has_loaded = self.entries is not None and self.loaded != math.inf
         return has_loaded or (self.failure is not None and not _is_temporary(self.failure))
 
-    def entry(self, key: Any) -> Entry:
-        """A key without its expired values, whose end the watch cannot report during an outage."""
-        now_ms = self.order.wall_ms() if self.order else 0
-        values = [value for value, expires_ms in (self.entries or {}).get(key, ()) if expires_ms > now_ms]
-        return Entry(key, values, None, None, None, False)
-
-    def keys(self) -> Collection[Any]:
+    def unexpired(self, keys: Iterable[Any] | None = None) -> Mapping[Any, list[tuple[str, float]]]:
+        """The entries without the expired values. With `keys`, it may lack other keys."""
         entries = self.entries or {}
-        if self.order is None:
+        # Leave expiry to a watch that is current, because the clock comes from one replica, which may be ahead.
+        if self.order is None or _seconds_since(self.heard) < _SILENCE_MAX:
             return entries
         now_ms = self.order.wall_ms()
-        return [key for key, values in entries.items() if any(expires_ms > now_ms for _, expires_ms in values)]
+        return {key: values for key in keys or entries
+                if (values := [each for each in entries.get(key, ()) if each[1] > now_ms])}
 
     def follow(self, client: Client, prefix: str) -> None:
         """Watches until the client is closed. Tries again even after a lasting error, whose cause may get fixed."""
@@ -1105,7 +1110,8 @@ class _Copy:
                     if not values:
                         del entries[key]
                 if event["next"] != "0":
-                    self.entries, self.failure = entries, None
+                    self.entries, self.failure, self.url = entries, None, client._url
+                    self.heard = _NEVER if event.get("maybe_stale") else _clocks()
                     self.loaded = min(self.loaded, time.monotonic())
                     self.changed.notify_all()
 
@@ -1274,7 +1280,8 @@ class _Order:
     def __init__(self) -> None:
         self.fences: dict[_Fence, list[str]] = {}  # with their keys
         self.after = 0  # the greatest stamp of a fence that was lifted
-        self.asked = (-math.inf, -math.inf)  # when the replicas were last asked for their clock
+        self.unbounded: set[str] = set()  # the URLs that have refused bounds since the last reading of the clock
+        self.asked = _NEVER  # when the replicas were last asked for their clock
         self._reading: tuple[int, tuple[float, float]] | None = None  # their latest stamp, and when it arrived
         self._wall: tuple[int, tuple[float, float]] | None = None  # likewise their wall clock, in milliseconds
 
@@ -1289,6 +1296,7 @@ class _Order:
     def on_answer(self, answer: Json) -> None:
         """Called with the answer to `/v1/clock`."""
         self.asked = _clocks()
+        self.unbounded.clear()
         if "clock_stamp" in answer:
             self.on_clock(answer["clock_stamp"])
             self._wall = answer["clock_stamp"] // _STAMPS_PER_MS - answer.get("stamps_ahead_ms", 0), self.asked
@@ -1534,6 +1542,13 @@ def _state_of(answer: Json) -> tuple[list[str], int | None, int | None, str | No
     return values, version.get("stamp"), version.get("expires_ms"), answer.get("context"), is_stale
 
 
+def _only(key: Key, values: list[_Value]) -> _Value:
+    if len(values) > 1:
+        message = f"key {key!r} has {len(values)} siblings; use the values and the context of read()"
+        raise QuartetError(_failure("conflict", message))
+    return values[0]
+
+
 def _expiring_values(change: Json) -> list[tuple[str, float]]:
     """The values of a key, each with the time at which it expires."""
     siblings = change.get("siblings") or [{**change, **change.get("version", {})}]
@@ -1686,7 +1701,7 @@ def _list(name: str, items: object) -> list[Any]:
 
 _CHECKS: dict[str, Callable[[str, Any], object]] = {
     "op": _text, "key": _key, "value": _text, "context": _text, "ttl": _ttl, "ttl_ms": _integer, "by": _integer,
-    "version": _integer, "absent": _flag, "exists": _flag,
+    "version": _integer, "absent": _flag, "exists": _flag, "lease_stamp": _integer,
 }
 
 
@@ -1701,7 +1716,7 @@ def _fields(name: str, given: Mapping[str, Any], allowed: list[str]) -> Json:
 def _condition(name: str, condition: object) -> Json:
     if not isinstance(condition, Mapping):
         raise _wrong_type(name, condition, "a dict")
-    return _fields(name, condition, ["key", "value", "version", "absent", "exists"])
+    return _fields(name, condition, ["key", "value", "version", "absent", "exists", "lease_stamp"])
 
 
 def _operations(name: str, operations: object, fields_by_op: Mapping[str, list[str]]) -> list[Json]:

@@ -123,6 +123,20 @@ def frozen_replica():
         yield f"http://127.0.0.1:{silent.getsockname()[1]}"
 
 
+def clocks_ahead(seconds):
+    later = [each + seconds for each in quartet._clocks()]
+    return mock.patch("quartet._clocks", lambda: later)
+
+
+@contextmanager
+def idle_without_threads(seconds):
+    """Pretends that this is uWSGI without threads, and that time has passed since the last request."""
+    monotonic = time.monotonic
+    with mock.patch("quartet._stops_idle_threads", lambda: True):
+        with mock.patch("time.monotonic", lambda: monotonic() + seconds):
+            yield
+
+
 def until(condition):
     """Waits for a condition. A failed call counts as false."""
     deadline = time.monotonic() + 60
@@ -551,21 +565,86 @@ class Caches(Case):
         self.ledger.close()
         self.fails_with("closed", cache.get, b)
 
-    def test_values_expire_during_an_outage_by_the_clock_of_the_replicas(self):
+    def expiring(self, clock, **fields):
+        """A cache whose watch sends one event, with values that expire at second 1100 or 9000, and then falls silent."""
         def values(*expiries):
             return [{"value": str(each), "stamp": 1, "expires_ms": each * 1000} for each in expiries]
 
         changes = [{"key": key, "value": each[0]["value"], "version": each[0], **({"siblings": each} if each[1:] else {})}
                    for key, each in {"short": values(1100), "long": values(9000), "both": values(1100, 9000)}.items()]
-        stream = f"data: {json.dumps({'reset': True, 'changes': changes, 'next': '1.a'})}\n\n"
-        answers = iter([(200, stream.encode()), (200, b'{"clock_stamp":%d}' % (1000 * 1000 * 2048))])
-        with Client(Relay(lambda *_: next(answers, (502, b""))).url, "carts") as kv:
-            cache = kv.cache()
+        stream = f"data: {json.dumps({'reset': True, 'changes': changes, 'next': '1.a', **fields})}\n\n"
+        answers = iter([(200, stream.encode()), (200, b'{"clock_stamp":%d}' % (clock * 1000 * 2048))])
+        kv = Client(Relay(lambda *_: next(answers, (502, b""))).url, "carts")
+        self.addCleanup(kv.close)
+        return kv.cache()
+
+    def test_values_expire_during_an_outage_by_the_clock_of_the_replicas(self):
+        cache = self.expiring(clock=1000)
+        self.assertEqual((cache["short"], len(cache)), ("1100", 3))
+        with clocks_ahead(10):
             self.assertEqual((cache["short"], len(cache)), ("1100", 3))
-            later = [each + 200 for each in quartet._clocks()]
-            with mock.patch("quartet._clocks", lambda: later):
-                self.assertEqual((cache.get("short"), "short" in cache, len(cache)), (None, False, 2))
-                self.assertEqual((list(cache), cache.copy()), (["long", "both"], {"long": "9000", "both": "9000"}))
+        with clocks_ahead(200):
+            self.assertEqual((cache.get("short"), "short" in cache, len(cache)), (None, False, 2))
+            self.assertEqual((list(cache), cache.copy()), (["long", "both"], {"long": "9000", "both": "9000"}))
+
+    def test_clock_of_one_replica_hides_values_only_while_the_watch_is_not_current(self):
+        cache = self.expiring(clock=1104)
+        self.assertEqual((cache.get("short"), "short" in cache, len(cache)), ("1100", True, 3))
+        self.fails_with("conflict", cache.get, "both")
+        self.fails_with("conflict", cache.copy)
+        with clocks_ahead(6):
+            self.assertEqual(list(cache), ["long", "both"])
+        self.assertEqual(list(self.expiring(clock=1104, maybe_stale=True)), ["long", "both"])
+
+    def test_watch_removes_expired_values(self):
+        caches = [kv.cache(self.key) for kv in (self.main, self.ledger, self.carts)]
+        self.assertFalse(any(caches))
+        context = self.carts.read(self.key).context
+        self.carts.put(self.key, "lasting", context=context)
+        with mock.patch("quartet._Order.wall_ms", return_value=0):
+            self.carts.put(self.key, "short", ttl=1, context=context)
+            for kv, cache in zip((self.main, self.ledger), caches):
+                kv.put(self.key, "short", ttl=1)
+                until(lambda: cache)
+            until(lambda: [cache.copy() for cache in caches] == [{}, {}, {self.key: "lasting"}])
+
+    def test_read_of_all_keys_reads_the_clock_at_most_once(self):
+        for fields, count in (({}, 0), ({"maybe_stale": True}, 1)):
+            self.ledger.batch({**put, "ttl": 600} for put in puts(f"{self.key}/{n}" for n in range(3)))
+            cache = self.expiring(clock=1104, **fields) if fields else self.ledger.cache(self.key)
+            self.assertTrue(cache)
+            for read in (len, bool, quartet.Cache.copy):
+                with mock.patch("quartet._Order.wall_ms", return_value=1104_000) as wall_ms:
+                    read(cache)
+                self.assertEqual(wall_ms.call_count, count)
+
+    def test_reload_without_threads_stays_with_the_replica_that_works(self):
+        self.ledger.put(self.key, "v")
+        down = Relay(lambda *_: (502, b""))
+        with Client([down.url, URL], "ledger") as kv:
+            cache = kv.cache(self.key)
+            self.assertEqual(cache[self.key], "v")
+            self.ledger.put(self.key, "later")
+            with idle_without_threads(2):
+                self.assertEqual(cache[self.key], "later")
+        self.assertEqual(len(down.requests), 1)
+
+    def test_reads_without_threads_seldom_wait_in_an_outage_and_then_recover(self):
+        streams = [(200, event("1.a", "a", reset=True).encode())]
+        with Client(Relay(lambda *_: streams[-1]).url, "main") as kv:
+            cache = kv.cache()
+            self.assertEqual(list(cache), ["a"])
+            streams.append((502, b""))
+            kv.timeout = 0.2
+            for seconds in (2, 4):
+                with idle_without_threads(seconds):
+                    begun = time.monotonic()
+                    self.assertEqual([cache["a"] for _ in range(50)], ["a"] * 50)
+                    # Expect some wait, because the thread of the watch has no other time to run.
+                    self.assertTrue(0.1 <= time.monotonic() - begun < 4, time.monotonic() - begun)
+            streams.append((200, event("1.b", "b", reset=True).encode()))
+            with idle_without_threads(6):
+                until(lambda: list(cache) == ["b"])
 
     def test_cache_leaves_a_silent_replica(self):
         self.main.put(self.key, "v")
@@ -905,11 +984,30 @@ class LateWrites(Case):
     def test_replica_that_knows_no_bounds_gets_the_write_without_them(self):
         refused = 200, b"[%s]" % refusal(400, "malformed_request")[1]
         relay = Relay(lambda _, body: refused if "deadline_stamp" in json.dumps(body) else None)
-        Client(relay.url, "carts").put(self.key, "v")
-        self.assertEqual(self.carts.read(self.key).values, ["v"])
+        kv = Client(relay.url, "main")
+        for value in "abc":
+            kv.put(self.key, value)
+        with clocks_ahead(quartet._READING_AGE_MAX + 1):
+            kv.put(self.key, "d")
+        self.assertEqual(kv.get(self.key), "d")
+        bounded = ["deadline_stamp" in body["requests"][0] for body in relay.bodies("/batch")]
+        self.assertEqual(bounded, [True, False, False, False, True, False])
+
+    def test_malformed_write_leaves_the_next_its_bounds(self):
+        relay = Relay()
+        kv = Client(relay.url, "ranges")
+        self.fails_with("malformed_request", kv.put, 1, "v", context="nonsense")
+        kv.delete(1)
+        self.assertIn("deadline_stamp", relay.bodies("/batch")[-1]["requests"][0])
 
 
 class Locks(Case):
+    def test_condition_of_a_lease_from_the_library_is_passed_on(self):
+        relay = Relay()
+        condition = {"key": self.key, "value": "worker", "lease_stamp": 7}
+        self.assertFalse(Client(relay.url, "ledger").txn(if_=[condition], then=puts([self.key])))
+        self.assertEqual(relay.bodies("/txn")[0]["if"], [condition])
+
     def test_holders_exclude_each_other(self):
         with self.ledger.lock(self.key) as first:
             for wait in (0, 0.2):
