@@ -18,7 +18,7 @@ export function denoProblem(
   if (rankOf(version) >= rankOf(DENO_VERSION_MIN)) return undefined;
   const wayOut = isBinary
     ? "use a binary that was compiled with a newer Deno"
-    : "run deno upgrade, or npm install -g deno@2.9.10";
+    : "run deno upgrade, or npm install -g deno@2.9.11";
   return `quartet needs Deno ${DENO_VERSION_MIN} or later, and this is ${version}; ${wayOut}`;
 }
 
