@@ -149,6 +149,7 @@ dashboardTest("The dashboard shows a stale copy, its repair by a get, and the ca
   await page.getByText("Injected faults").waitFor({ state: "detached" });
   await linksAreUp(page);
 
+  await page.locator(".request").getByRole("button", { name: "Dismiss" }).click();
   await put(page, "color", "blue", "ALL");
   await page.getByLabel("Duration of new faults").selectOption("300000");
   await page.locator('.replica[data-pick="r3"]').click();
@@ -482,7 +483,6 @@ dashboardTest(
     assertEquals(await page.getByText("Press Put").count(), 0);
     await inspectPage(page, "outcomes");
     await field(page, "Key").fill("k");
-    await press(page, "k in items");
     await showsValue(page, "second");
 
     // A refusal gives no advice that would apply to the other key.
@@ -595,6 +595,27 @@ dashboardTest("An outcome stays until a later one of its key, and a failed put k
     const folder = Deno.env.get("SCREENSHOTS");
     if (folder !== undefined) await page.screenshot({ path: `${folder}/in-view-${viewport.width}.png` });
   }
+});
+
+dashboardTest("The value of a failed put returns when its key is typed again", {
+  replicas: 1,
+  settings: PATIENT,
+}, async (page) => {
+  await field(page, "Key").fill("k");
+  await field(page, "Value").fill("of k");
+  await field(page, "Expires").fill("soon");
+  await press(page, "Put");
+  await sees(page, "#receipt", "malformed_request");
+  for (const [key, value] of [["k2", ""], ["k", "of k"], ["k3", ""], ["k", "of k"]] as const) {
+    await field(page, "Key").fill(key);
+    assertEquals(await field(page, "Value").inputValue(), value, key);
+  }
+  await field(page, "Key").press("Enter");
+  await sees(page, "#receipt", /^Get of "k"/);
+  await field(page, "Expires").fill("");
+  await press(page, "Put");
+  await sees(page, "#receipt", /: ok/);
+  assertEquals(await page.getByText("not stored yet").count(), 0);
 });
 
 dashboardTest("Each fault and each count shows its own outcome, also beside other actions", {

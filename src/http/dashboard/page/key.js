@@ -88,7 +88,7 @@ function setEditAside() {
 /**
  * Switches to a key that the user has typed. Keeps the edits in the other fields, but drops the value that was
  * loaded for the previous key. An edit for which Put was pressed stays with its key, because the form would
- * otherwise offer to put it over the new one.
+ * otherwise offer to put it over the new one. It returns when that key is typed into a form without edits.
  * @param {string} key
  */
 export function typeKey(key) {
@@ -96,7 +96,10 @@ export function typeKey(key) {
   const { edit, ttl, isSent } = state.draft;
   if (isSent) setEditAside();
   const draft = isSent ? { ttl: "" } : { edit, ttl, isCarriedOver: true };
-  openKey({ key, draft, isLoading: false }, TYPING_MS);
+  const subject = subjectOf({ keyspace: state.keyspace, key });
+  const at = state.unsaved.findLastIndex((each) => each.draft.isSent && subjectOf(each) === subject);
+  const kept = at < 0 || isEdited(draft) ? undefined : state.unsaved.splice(at, 1)[0]?.draft;
+  openKey({ key, draft: kept ? { ...kept, isCarriedOver: true } : draft, isLoading: false }, TYPING_MS);
 }
 
 /** @type {(changes: Partial<typeof state>, delayMs: number) => void} */
