@@ -58,10 +58,12 @@ export class Player {
   /** Whether the run has yet to reach the time of the link that was opened. */
   #isOpening = false;
   #putCount = 0;
+  /** Whether earlier links of this tab had solutions when the present one was opened. */
+  #hadSolutions = false;
 
-  constructor(browser: Browser, link: string) {
+  constructor(browser: Browser, link: string, { isReload = false } = {}) {
     this.browser = browser;
-    this.open(link);
+    this.open(link, { isReload });
   }
 
   get isSeeking(): boolean {
@@ -70,10 +72,11 @@ export class Player {
     return !this.isPlaying && this.run.nowMs !== Math.ceil(this.shownMs / STEP_MS) * STEP_MS;
   }
 
-  /** Opens a link. The solutions of earlier links stay. */
-  open(address: string): void {
-    const [runs = "", chosen = ""] = address.split(CHOSEN);
-    const [link = "", ...claims] = runs.split(SOLVED);
+  /** Opens a link, stopped at its time unless the page is reloaded. The solutions of earlier links stay. */
+  open(address: string, { isReload = false } = {}): void {
+    const [field = "", chosen = ""] = new RegExp(`${CHOSEN}([^&]*)`).exec(address) ?? [];
+    const [link = "", ...claims] = address.replace(field, "").split(SOLVED);
+    this.#hadSolutions = this.solved.count > 0;
     const keptCount = this.solved.claim(claims);
     const parsed = parseLink(link, Object.keys(CHALLENGES));
     this.#begin(parsed.ok ? parsed.value.plan : { ...FIRST, actions: [] });
@@ -86,9 +89,10 @@ export class Player {
       const { plan, atMs } = parsed.value;
       this.shownMs = atMs;
       this.#isOpening = true;
-      this.isPlaying = atMs === 0;
       this.key = lastKey(plan, atMs) ?? FIRST_KEY;
-      Object.assign(this, parseChoices(chosen, plan.kind));
+      const choices = parseChoices(chosen, plan.kind);
+      Object.assign(this, choices);
+      this.isPlaying = isReload && choices !== undefined ? choices.isPlaying : atMs === 0;
     } else if (link !== "") {
       this.notice = `This link cannot be read at “${parsed.failure.slice(0, 60)}”, so here is a new cluster.`;
     }
@@ -168,6 +172,7 @@ export class Player {
   async frame(realMs: number): Promise<void> {
     if (this.solved.isChecking && !await this.solved.checkNext()) {
       this.notice = "A solution in this link does not solve its challenge, so it does not count.";
+      if (this.#hadSolutions) this.notice += " The page has kept the solutions from earlier in this tab.";
     }
     if (this.#next === undefined && this.shownMs <= this.run.nowMs - STEP_MS) this.#next = this.run.plan;
     for (let plan; (plan = this.#next) !== undefined;) {

@@ -333,7 +333,7 @@ function challenge(player: Player): Markup {
       ];
     }
     return [
-      miss && h("p.notable", { id: "miss" }, miss),
+      miss && h("p.notable", { id: "miss", "data-news": "miss" }, miss),
       player.showsHint
         ? h("p.note", {}, hint)
         : button("Show a hint", () => player.showsHint = true, { class: "link" }),

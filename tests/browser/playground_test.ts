@@ -386,6 +386,8 @@ playgroundTest("On a phone, an opened message, the time's buttons and Solved are
   await page.locator("circle.message.write").first().press("Enter");
   await settled(page);
   await assertInView("message", next, ".opened");
+  await click(page, "Get, +3 s");
+  await assertInView("miss", "#miss");
   await click(page, "r3, ONE, Get, +3 s");
   await assertInView("solved", next, "#solved");
   assertEquals(await page.evaluate("document.documentElement.scrollWidth"), 390);

@@ -41,7 +41,7 @@ const player = new Player(
     },
   },
   link,
-  history.state,
+  { isReload: performance.getEntriesByType("navigation")[0]?.type === "reload" },
 );
 
 /** Scrolls to what has just appeared with `data-news`, because on a phone it may be far from the click. */

@@ -55,6 +55,18 @@ Deno.test("A solution in a link counts only if its run solves the challenge", as
   assertMatch(notice, /does not count/);
 });
 
+Deno.test("The page says so if a false solution's challenge was solved by an earlier link", async () => {
+  const player = await open(`&solved=${linkOf("stale", 700, NEW_KEY)}`);
+  player.open(`&solved=${linkOf("stale", 100, "0,isolate,r3")}`);
+  do await player.frame(0); while (player.isSeeking);
+  assertMatch(player.notice, /does not count.*earlier in this tab/);
+});
+
+Deno.test("A link opens stopped at its time, and with the actions that follow its choices", async () => {
+  const player = await open(`${linkOf("stale", 700, NEW_KEY)}&chosen=r2,ONE,4,play&do=600,isolate,r1`);
+  assertEquals([player.through, player.isPlaying, player.run.plan.actions.length], ["r2", false, 4]);
+});
+
 for (
   const [name, actions, truth, falsehood] of [
     [
