@@ -597,6 +597,19 @@ dashboardTest("An outcome stays until a later one of its key, and a failed put k
   }
 });
 
+dashboardTest("The value stays in the form while a refused key is corrected", {
+  replicas: 1,
+  settings: PATIENT,
+}, async (page) => {
+  await page.getByLabel("Keyspace").selectOption("main");
+  await field(page, "Key").fill("300");
+  await field(page, "Value").fill("long text");
+  await press(page, "Put");
+  await sees(page, "#receipt", "out of range");
+  await field(page, "Key").fill("30");
+  assertEquals(await field(page, "Value").inputValue(), "long text");
+});
+
 dashboardTest("The value of a failed put returns when its key is typed again", {
   replicas: 1,
   settings: PATIENT,

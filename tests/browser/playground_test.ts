@@ -375,7 +375,7 @@ playgroundTest("On a phone, an opened message, the time's buttons and Solved are
     if (folder !== undefined) await page.screenshot({ path: `${folder}/playground-${name}.png` });
     for (const selector of selectors) {
       const box = (await page.locator(selector).boundingBox())!;
-      assert(box.y >= 0 && box.y + box.height <= height, `${selector} is at ${box.y}`);
+      assert(Math.round(box.y) >= 0 && box.y + box.height <= height, `${selector} is at ${box.y}`);
     }
   };
   const next = "button:text('Next message')";

@@ -14,6 +14,9 @@ import { chosenKeyspace, hasSiblings, state, update } from "./state.js";
 
 export const keyOutcomes = new Outcomes(3);
 
+/** The errors with which a replica refuses a key. @type {readonly unknown[]} */
+const KEY_ERRORS = ["key_out_of_range", "malformed_request", "too_large"];
+
 /** Increases with each request and each choice of a key, so that a late answer can be recognized. */
 let requestSerial = 0;
 
@@ -188,6 +191,8 @@ async function checkAndWrite(write, { target, copiesTarget, isStrong, keepsSibli
   const { method, draft, seen } = write;
   /** @type {import("./requests.js").Answer<KeyCopies>} */
   const { json: copies, error } = await ask("GET", copiesTarget);
+  // Let the value move on to the next key that is typed if this one is invalid, because the user will correct it.
+  if (KEY_ERRORS.includes(error?.code)) changeDrafts(write, () => ({ isSent: false }));
   const stored = copies && baseOfCopies(copies);
   // In an eventual keyspace, skip the check for changes if the user has typed or deleted before the stored value
   // was loaded. The write then simply replaces that value.
