@@ -41,8 +41,8 @@ async function makePage(): Promise<Page> {
     body: `<!--\n${licence}-->
 <div id="root">The cluster is starting. It needs JavaScript.</div>
 <dialog aria-label="Manual"><form method="dialog"><button>Close</button></form><article></article></dialog>${
-      pages.join("")
-    }`,
+  pages.join("")
+}`,
   };
 }
 

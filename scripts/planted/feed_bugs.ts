@@ -29,22 +29,20 @@ export const FEED_BUGS = {
   },
   /** A new directory gives stamps that its peers have already passed. */
   new_directory_stamps_low: {
-    changes: [{ file: KEPT, find: "this.#clock.observe(this.#lowest);", put: "" }, {
-      file: COLLECTING,
-      find: "clock.observe(lowest);",
-      put: "",
-    }],
+    changes: [
+      { file: KEPT, find: "this.#clock.observe(this.#lowest);", put: "" },
+      { file: COLLECTING, find: "clock.observe(lowest);", put: "" },
+    ],
     ...foundBy("sim/tombstones/floors", "a new directory stamps above"),
   },
 
   // Positions
   /** The clock of an idle writer does not advance for waiting tombstones. */
   idle_feed_stands: {
-    changes: [{ file: FLOORS, find: "clock.observe(limit);", put: "" }, {
-      file: COLLECTING,
-      find: "clock.observe(lowest);",
-      put: "",
-    }],
+    changes: [
+      { file: FLOORS, find: "clock.observe(limit);", put: "" },
+      { file: COLLECTING, find: "clock.observe(lowest);", put: "" },
+    ],
     ...foundBy("sim/tombstones/floors", "a member that sees no writes"),
   },
   /** A writer reports a position that its next process may give as a stamp. */

@@ -82,12 +82,15 @@ function surroundingLines({ surroundings }: ReportData): string[] {
   return [
     "Written by `deno task report` for the commit below. `+` means that files differed from the commit.",
     "",
-    ...table(["", ""], [
-      ["commit", `\`${commit}\``],
-      ["made", madeAt],
-      ["versions", `quartet ${quartet}, Deno ${deno}, V8 ${v8}, TypeScript ${typescript}`],
-      ["system", `${system}, ${cpuCount} × ${cpu}`],
-    ]),
+    ...table(
+      ["", ""],
+      [
+        ["commit", `\`${commit}\``],
+        ["made", madeAt],
+        ["versions", `quartet ${quartet}, Deno ${deno}, V8 ${v8}, TypeScript ${typescript}`],
+        ["system", `${system}, ${cpuCount} × ${cpu}`],
+      ],
+    ),
   ];
 }
 
@@ -107,10 +110,13 @@ function testLines({ tests: results, testSeconds }: ReportData): string[] {
   return [
     `${plural(results.length, "test")} in ${testSeconds.toFixed(0)} s.`,
     "",
-    ...table(["kind", "files", "passed", "failed", "ignored"], [
-      ...TEST_KINDS.map((kind) => row(kind, results.filter((result) => result.kind === kind))),
-      row("all", results),
-    ]),
+    ...table(
+      ["kind", "files", "passed", "failed", "ignored"],
+      [
+        ...TEST_KINDS.map((kind) => row(kind, results.filter((result) => result.kind === kind))),
+        row("all", results),
+      ],
+    ),
     ...(unpassed.length === 0 ? [] : ["", ...unpassed]),
   ];
 }

@@ -28,11 +28,11 @@ export async function runAnyCommand(
   output: Output,
 ): Promise<number> {
   refuseLevelFlag(beforeEnd);
-  const given = parseArguments(args, {
-    ...CLIENT_FLAGS,
-    ...SESSION_FLAGS,
-    ...flagsOf([...VERBS, ...LOCAL_VERBS]),
-  }, { overridable: CLIENT_FLAGS, findVerb });
+  const given = parseArguments(
+    args,
+    { ...CLIENT_FLAGS, ...SESSION_FLAGS, ...flagsOf([...VERBS, ...LOCAL_VERBS]) },
+    { overridable: CLIENT_FLAGS, findVerb },
+  );
   const [name, ...words] = given.words;
   if (name === "help" || given.flags.has("help")) {
     if (name !== undefined) refuseHelpAsValue(name, words);

@@ -136,9 +136,8 @@ export function copyProgress(
   if (!before.ok || !after.ok) return [];
   const planned = plannedCopies({ before: before.value, after: after.value }, statuses) ?? [];
   return planned.map(({ replica, keys, bytes }) => {
-    const { copied_keys = 0, copied_bytes = 0, copied_ms = 0 } = statuses.find(({ id }) =>
-      id === replica
-    )?.counters ?? {};
+    const { copied_keys = 0, copied_bytes = 0, copied_ms = 0 } =
+      statuses.find(({ id }) => id === replica)?.counters ?? {};
     const progress = { replica, keys, bytes, copied_keys, copied_bytes };
     if (copied_ms === 0) return progress;
     const perSecond = (count: number): number => Math.round(1000 * count / copied_ms);

@@ -89,7 +89,8 @@ export class Batches {
         entry: { putMany: batch, at, measure: measure! },
       });
       if (isStarted) count++;
-      else {alone(batch.idOf(at), {
+      else {
+        alone(batch.idOf(at), {
           op: "put",
           key: given,
           value,
@@ -98,7 +99,8 @@ export class Batches {
           level: request.level,
           after_stamp,
           deadline_stamp,
-        });}
+        });
+      }
     }
     if (count < entries.length) mark("batches: a put of a batch handled alone");
     queue.meter.onBegun(count);

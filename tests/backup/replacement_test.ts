@@ -134,9 +134,10 @@ directoryTest(
       return [draft.target, ...aside ? await removeSuperseded(aside) : []].map((path) => basename(path));
     };
     assertEquals(await backUp("first"), ["b"]);
-    assertEquals([await backUp("x"), await backUp("y"), await backUp("z")], [["b.new-1"], ["b.new-2"], [
-      "b.new-3",
-    ]]);
+    assertEquals(
+      [await backUp("x"), await backUp("y"), await backUp("z")],
+      [["b.new-1"], ["b.new-2"], ["b.new-3"]],
+    );
     assertEquals(await backUp("y"), ["b.new-4", "b.new-2"]);
   },
 );

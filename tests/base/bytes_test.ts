@@ -72,9 +72,10 @@ Deno.test("Base64 returns the same bytes, also with line breaks; other text is r
   const bytes = Uint8Array.from({ length: 257 }, (_, index) => index);
   for (const length of [0, 1, 2, 3, 257]) {
     const text = bytes.subarray(257 - length).toBase64();
-    assertEquals([...bytesOfBase64(`${text.slice(0, 76)}\n${text.slice(76)}\n`)!], [
-      ...bytes.slice(257 - length),
-    ]);
+    assertEquals(
+      [...bytesOfBase64(`${text.slice(0, 76)}\n${text.slice(76)}\n`)!],
+      [...bytes.slice(257 - length)],
+    );
   }
   for (const text of ["a", "abc", "ab=c", "abc-", "a===", "caf\u00e9"]) {
     assertEquals(bytesOfBase64(text), undefined);

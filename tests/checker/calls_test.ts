@@ -86,10 +86,10 @@ Deno.test("The limit of an unsent call begins again when a call ahead of it is a
 Deno.test("In a healthy cluster a call fails only if its program has hurried it", () => {
   const judge = (each: Call): string => kinds(judgeHealthyCalls([each], 1000));
   const timedOut = (fields?: Fields): string => judge(unknown("put", 0, 9, fields));
-  assertEquals([judge(call("put", 0, 9)), judge(call("put", 0, 9, { outcome: "fail", code: "conflict" }))], [
-    "",
-    "",
-  ]);
+  assertEquals(
+    [judge(call("put", 0, 9)), judge(call("put", 0, 9, { outcome: "fail", code: "conflict" }))],
+    ["", ""],
+  );
   assertEquals([timedOut(), timedOut({ limitMs: 5 }), timedOut({ abortedMs: 9 })], ["failed", "", ""]);
 });
 
@@ -206,11 +206,10 @@ Deno.test("A backlog ends without a failure, keeps its lease, and leaves the val
   const expected = new Map([["k", "2"]]);
   const right = { keyspace: "main", name: "2 puts", errors: [], rejectedCount: 0, expected, found: expected };
   const judge = (fields: Partial<BacklogOutcome>): string => kinds(judgeBacklog({ ...right, ...fields }));
-  assertEquals([judge({}), judge({ errors: ["timeout"] }), judge({ found: undefined })], [
-    "",
-    "failed",
-    "unfinished",
-  ]);
+  assertEquals(
+    [judge({}), judge({ errors: ["timeout"] }), judge({ found: undefined })],
+    ["", "failed", "unfinished"],
+  );
   assertEquals([judge({ lostLease: "expired" }), judge({ rejectedCount: 1 })], ["lease_lost", "rejected"]);
   assertEquals(judge({ wrongResult: "update 2 of key k returned 1" }), "wrong_result");
   for (const found of [new Map(), new Map([["k", "1"]]), new Map([...expected, ["other", "1"]])]) {
@@ -324,21 +323,20 @@ Deno.test("A strong watch has no gap or repeat, and never goes back", () => {
     const changes = stamps.map((stamp) => ({ atMs: 9, stamp, value: `v${stamp}` }));
     return kinds(judgeWatch({ program: 1, keyspace: "main", key: "k", changes }, puts));
   };
-  assertEquals([judge(1, 2, 3), judge(2), judge(1, 3), judge(2, 2), judge(2, 1)], [
-    "",
-    "",
-    "gap",
-    "repeat",
-    "back",
-  ]);
+  assertEquals(
+    [judge(1, 2, 3), judge(2), judge(1, 3), judge(2, 2), judge(2, 1)],
+    ["", "", "gap", "repeat", "back"],
+  );
 });
 
 Deno.test("A program behind a balancer leaves a replica without a majority", () => {
   const judge = (...replicas: string[]): string =>
     kinds(
-      judgeProgress(replicas.map((cutOff, index) =>
-        call("get", 1000 * index, 1000 * index + 999, { outcome: "fail", code: "unavailable", cutOff })
-      )),
+      judgeProgress(
+        replicas.map((cutOff, index) =>
+          call("get", 1000 * index, 1000 * index + 999, { outcome: "fail", code: "unavailable", cutOff })
+        ),
+      ),
     );
   assertEquals([judge("r1", "r1"), judge("r1", "r2", "r1"), judge("r1", "r1", "r1")], ["", "", "cut_off"]);
 });

@@ -315,11 +315,10 @@ function histories(): fc.Arbitrary<History> {
           clockSpreadMs: spread ?? Infinity,
           keyspace: "main",
           replicas: ["r1", "r2"],
-          faults: [{ atMs: 1, untilMs: 4, replicas: ["r2"], text: "cut off" }, {
-            atMs: 2,
-            replicas: [],
-            text: "heal",
-          }],
+          faults: [
+            { atMs: 1, untilMs: 4, replicas: ["r2"], text: "cut off" },
+            { atMs: 2, replicas: [], text: "heal" },
+          ],
           snapshots: snapshots.map(({ replica, held }, index) => ({
             replica,
             atMs: index,
@@ -345,10 +344,10 @@ Deno.test("Histories are parsed as they were encoded", () => {
       assert(parsed.ok, JSON.stringify(parsed));
       const byClient = ({ operations }: History): readonly Operation[] =>
         [...operations].sort((a, b) => a.client - b.client);
-      assertEquals({ ...parsed.value, operations: byClient(parsed.value) }, {
-        ...history,
-        operations: byClient(history),
-      });
+      assertEquals(
+        { ...parsed.value, operations: byClient(parsed.value) },
+        { ...history, operations: byClient(history) },
+      );
     }),
     { numRuns: 50 },
   );

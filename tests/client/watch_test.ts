@@ -213,18 +213,24 @@ Deno.test("A watch asks again after a failure, with longer pauses, and ends if t
 Deno.test("The state of one key is read, also if a byte key was given as text", async () => {
   const begin = [failed("compacted"), changes("c1")];
   const text = await run({ key: "a", after: "0" }, [...begin, page(["ab"]), changes("c1")]);
-  assertEquals([text.asked[2], text.batches], ['scan {"prefix":"a","limit":1,"level":"ONE","watch":"c1"}', [
-    "reset  > c1",
-  ]]);
+  assertEquals(
+    [text.asked[2], text.batches],
+    ['scan {"prefix":"a","limit":1,"level":"ONE","watch":"c1"}', [
+      "reset  > c1",
+    ]],
+  );
   const byte = await run({ key: "07", after: "0" }, [
     ...begin,
     failed("malformed_request"),
     page([7]),
     changes("c1"),
   ]);
-  assertEquals([byte.asked[3], byte.batches], ['scan {"after":6,"limit":1,"level":"ONE","watch":"c1"}', [
-    "reset 7 > c1",
-  ]]);
+  assertEquals(
+    [byte.asked[3], byte.batches],
+    ['scan {"after":6,"limit":1,"level":"ONE","watch":"c1"}', [
+      "reset 7 > c1",
+    ]],
+  );
 });
 
 Deno.test("A watch does not keep the changes that it has reported", async () => {
@@ -257,10 +263,15 @@ Deno.test("A watch pauses only after an early answer without news, with which a 
   ];
   const pausedAfter: string[] = [];
   let count = 0;
-  await Array.fromAsync(watchKeys({
-    ask: () => Promise.resolve(steps[count++]!.answer),
-    nowMs: () => steps.slice(0, count).reduce((sum, { ms }) => sum + ms, 0),
-    pause: () => Promise.resolve(void pausedAfter.push(steps[count - 1]!.name)),
-  }, {}));
+  await Array.fromAsync(
+    watchKeys(
+      {
+        ask: () => Promise.resolve(steps[count++]!.answer),
+        nowMs: () => steps.slice(0, count).reduce((sum, { ms }) => sum + ms, 0),
+        pause: () => Promise.resolve(void pausedAfter.push(steps[count - 1]!.name)),
+      },
+      {},
+    ),
+  );
   assertEquals(pausedAfter, ["displaced"]);
 });

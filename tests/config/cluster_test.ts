@@ -51,10 +51,11 @@ Deno.test("A small document gets its defaults", () => {
 
 Deno.test("Members are sorted by id", () => {
   const parsed = parseClusterConfig(documentOf({
-    replica: [{ id: "r2", address: "b.example:1" }, { id: "r10", address: "[::1]:2" }, {
-      id: "r1",
-      address: "c:3",
-    }],
+    replica: [
+      { id: "r2", address: "b.example:1" },
+      { id: "r10", address: "[::1]:2" },
+      { id: "r1", address: "c:3" },
+    ],
   }));
   assert(parsed.ok);
   assertEquals(parsed.value.members.map(({ id, host }) => `${id} ${host}`), [

@@ -86,6 +86,6 @@ Deno.test("Every configuration of a drawn scenario is valid", () => {
 Deno.test("A timeout is far from its default only where time is not judged", () => {
   const isFar = ({ cluster: { settings } }: Scenario): boolean =>
     Math.abs(Number(settings["failure_timeout_ms"]) - Number(SETTING_KEYS["failure_timeout_ms"]!.fallback)) >
-      500;
+    500;
   assertEquals(new Set(SCENARIOS.filter(isFar).map(({ phases }) => phases.safetyOnly)), new Set([true]));
 });

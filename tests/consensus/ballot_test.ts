@@ -13,11 +13,10 @@ function verdictAfter(answers: readonly string[], { voterCount = 3, isOwnSaved =
 }
 
 Deno.test("A candidate wins with a majority of votes, and loses when a majority refuses", () => {
-  assertEquals([verdictAfter([]), verdictAfter(["-r2"]), verdictAfter(["-r2", "r3"])], [
-    "open",
-    "open",
-    "won",
-  ]);
+  assertEquals(
+    [verdictAfter([]), verdictAfter(["-r2"]), verdictAfter(["-r2", "r3"])],
+    ["open", "open", "won"],
+  );
   assertEquals(verdictAfter(["-r2", "-r3"]), "lost");
   assertEquals(verdictAfter(["r2", "-r3", "-r4"], { voterCount: 4 }), "open", "two of four decide nothing");
   assertEquals(verdictAfter([], { voterCount: 1 }), "won");

@@ -53,10 +53,9 @@ Deno.test("H17: a vote is restored only if all others report their promises, and
   const state = (...answers: VoterAnswer<string>[][]): unknown =>
     after(recoverVote({ chosen: CHOSEN }, { by: "c", others: ["a", "b"] }), answers);
   const known = [OUTBID, ABSTAINS];
-  assertEquals([state([OUTBID]), state(known, [YES]), state(known, [YES, OUTBID])], [
-    undefined,
-    undefined,
-    undefined,
-  ]);
+  assertEquals(
+    [state([OUTBID]), state(known, [YES]), state(known, [YES, OUTBID])],
+    [undefined, undefined, undefined],
+  );
   assertEquals(state(known, [YES, ABSTAINS]), { chosen: CHOSEN, promised: { round: 1007, by: "c" } });
 });

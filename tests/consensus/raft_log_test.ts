@@ -49,10 +49,11 @@ Deno.test("A log works like a list that drops its first entries, and knows the m
       const message = `seed ${seed}, step ${step}`;
       assertEquals(indexes.map((index) => log.entryAt(index)), all.slice(begin), message);
       assertEquals([log.begin.index, log.lastIndex], [begin, all.length], message);
-      assertEquals([log.termAt(begin), log.lastTerm], [
-        all[begin - 1]?.term ?? 1,
-        all.at(-1)?.term ?? 1,
-      ], message);
+      assertEquals(
+        [log.termAt(begin), log.lastTerm],
+        [all[begin - 1]?.term ?? 1, all.at(-1)?.term ?? 1],
+        message,
+      );
       assertEquals([log.termAt(begin - 1), log.termAt(all.length + 1)], [undefined, undefined], message);
       assertEquals(
         [begin, ...indexes].map((index) => log.membershipAt(index)),

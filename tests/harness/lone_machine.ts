@@ -27,14 +27,10 @@ export class LoneMachine implements AsyncDisposable {
   static async make(): Promise<LoneMachine> {
     const machine = new LoneMachine();
     for (
-      const args of [["netns", "add", machine.namespace], [
-        "-n",
-        machine.namespace,
-        "link",
-        "set",
-        "lo",
-        "up",
-      ]]
+      const args of [
+        ["netns", "add", machine.namespace],
+        ["-n", machine.namespace, "link", "set", "lo", "up"],
+      ]
     ) {
       const { code, stderr } = await runCommand("ip", args);
       if (code !== 0) throw new Error(`ip ${args.join(" ")}: ${stderr}`);

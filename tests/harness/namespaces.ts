@@ -117,11 +117,10 @@ export class NamespaceCluster implements AsyncDisposable {
       await ip("link", "set", tag + side, "up");
     }
     await ip("addr", "add", `${this.#network}.254/24`, "dev", `${tag}a`);
-    await this.#add(["link", "add", `${tag}j`, "type", "veth", "peer", "name", `${tag}k`], [
-      "link",
-      "del",
-      `${tag}j`,
-    ]);
+    await this.#add(
+      ["link", "add", `${tag}j`, "type", "veth", "peer", "name", `${tag}k`],
+      ["link", "del", `${tag}j`],
+    );
     await ip("link", "set", `${tag}j`, "master", `${tag}a`, "up");
     await ip("link", "set", `${tag}k`, "master", `${tag}b`, "up");
     for (const [index, { id, host }] of this.places.entries()) {
@@ -129,11 +128,10 @@ export class NamespaceCluster implements AsyncDisposable {
       await this.#add(["netns", "add", namespace], ["netns", "del", namespace]);
       // The cleanup removes the link by name. Why: deleting a namespace may remove its end of the cable late,
       // or never.
-      await this.#add(["link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", namespace], [
-        "link",
-        "del",
-        port,
-      ]);
+      await this.#add(
+        ["link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", namespace],
+        ["link", "del", port],
+      );
       await ip("link", "set", port, "master", tag + (index < this.places.length / 2 ? "a" : "b"), "up");
       await ip("-n", namespace, "addr", "add", `${host}/24`, "dev", "eth0");
       await ip("-n", namespace, "link", "set", "eth0", "up");

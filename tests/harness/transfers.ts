@@ -79,11 +79,13 @@ class Transfers {
     const forMs = this.#random.pick([300, 1000]);
     const kind = this.#random.pick(["kill", "partition", "pause", "transfer"] as const);
     if (kind === "transfer") void this.#cluster.request({ op: "transfer", keyspace: "main", to: id });
-    else {attemptFault(this.#cluster, {
+    else {
+      attemptFault(this.#cluster, {
         kind,
         replicas: kind === "partition" ? [...new Set([id, other])] : [id],
         forMs,
-      });}
+      });
+    }
   }
 
   async #untilOver(step: () => Promise<boolean>): Promise<void> {

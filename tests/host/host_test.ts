@@ -150,11 +150,11 @@ Deno.test("an HTTP request that outlasts the replica gets its status without a r
     await host.ready;
     const connection = await Connection.open({ host: "127.0.0.1", port: ports.r1, timeoutMs: 10_000 });
     // The put replaces the oldest tombstone, so that the next full status must search the store for the other one.
-    const requests = [{ op: "delete", key: 1 }, { op: "delete", key: 2 }, {
-      op: "put",
-      key: 1,
-      value: "x",
-    }] as const;
+    const requests = [
+      { op: "delete", key: 1 },
+      { op: "delete", key: 2 },
+      { op: "put", key: 1, value: "x" },
+    ] as const;
     for (const request of requests) assert((await connection.request(request, { timeoutMs: 10_000 })).ok);
     connection.close();
   } finally {

@@ -11,10 +11,11 @@ import {
 
 Deno.test("Open, dismissed and refused connections leave room for the files of a replica", () => {
   for (
-    const need of [{ peerCount: 0, hasHttp: true }, { peerCount: 4, hasHttp: false }, {
-      peerCount: 3,
-      hasHttp: true,
-    }]
+    const need of [
+      { peerCount: 0, hasHttp: true },
+      { peerCount: 4, hasHttp: false },
+      { peerCount: 3, hasHttp: true },
+    ]
   ) {
     for (const filesMax of [filesNeeded(need), 128, 256, 300, 1024, 4096, 8192]) {
       const places = placesWithin(filesMax, need);

@@ -80,10 +80,10 @@ Deno.test("A secret with accents is accepted in UTF-8 and in Latin-1", async () 
     (await http.ask("GET", "/v1/status", { headers: { authorization: `Bearer ${token}` } })).status;
   const asUtf8 = (text: string): string => String.fromCharCode(...new TextEncoder().encode(text));
   assertEquals([await status(secret), await status(asUtf8(secret))], [200, 200]);
-  assertEquals([await status(asUtf8(asUtf8(secret))), await status(secret.replace("\u00e4", "a"))], [
-    401,
-    401,
-  ]);
+  assertEquals(
+    [await status(asUtf8(asUtf8(secret))), await status(secret.replace("\u00e4", "a"))],
+    [401, 401],
+  );
   const cyrillic = new StagedApi({
     secret: "\u043f\u0430\u0440\u043e\u043b\u044c \u0434\u043b\u044f \u0432\u0441\u0435\u0445",
   });
@@ -115,11 +115,10 @@ Deno.test("All paths need the secret, except health, the description and the man
   ];
   for (const [headers, what] of wrong) {
     const { status, json, headers: given } = await get(headers);
-    assertEquals([status, json.error.code, given["WWW-Authenticate"]], [
-      401,
-      "unauthorized",
-      'Bearer realm="quartet"',
-    ]);
+    assertEquals(
+      [status, json.error.code, given["WWW-Authenticate"]],
+      [401, "unauthorized", 'Bearer realm="quartet"'],
+    );
     assertEquals(json.error.message, `the cluster's secret ${what}; send Authorization: Bearer SECRET`);
   }
   for (const path of ["/metrics", "/v1/status", "/peers", "/nothing", "/healthz/", "/kv-store/a"]) {

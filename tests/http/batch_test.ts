@@ -75,10 +75,12 @@ Deno.test("Keyspace, level, session and as apply to all requests of a batch, fro
 Deno.test("A request with fields of the wrong types fails alone", async () => {
   const http = new StagedApi();
   const odd = { toString: 1 };
-  const requests = [{ op: "get", key: odd }, { op: odd }, { op: "get", key: "a", keyspace: odd }, {
-    op: "get",
-    id: [],
-  }];
+  const requests = [
+    { op: "get", key: odd },
+    { op: odd },
+    { op: "get", key: "a", keyspace: odd },
+    { op: "get", id: [] },
+  ];
   const { status, json } = await http.ask("POST", TARGET, {
     body: [...requests, { op: "put", key: "a", value: "1" }],
   });
@@ -207,10 +209,11 @@ Deno.test("A batch without memory for its gets waits, keeps the order of each ke
   for (const isConnected of [true, false]) {
     const http = new StagedApi();
     await http.ask("PUT", "/v1/keyspaces/items/keys/a", { body: { value: "old" } });
-    const requests = [{ op: "get", key: "a" }, { op: "put", key: "a", value: "new" }, {
-      op: "delete",
-      key: "b",
-    }];
+    const requests = [
+      { op: "get", key: "a" },
+      { op: "put", key: "a", value: "new" },
+      { op: "delete", key: "b" },
+    ];
     let hasMemory = false;
     let askedBeforeWait: string[] = [];
     const { body } = await http.api.answer({

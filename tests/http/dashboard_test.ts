@@ -203,11 +203,10 @@ Deno.test("A listing tells stale, missing and unknown copies apart, and has keys
 Deno.test("A copy is stale if it lacks a sibling, or keeps one that was replaced", async () => {
   const [old, concurrent] = [version(1), version(2, { origin: "r2.1", value: "other" })];
   const replacing = version(3, { value: "new", seen: { "r1.1": 1 } });
-  const page = await listed({
-    r1: { a: [replacing, concurrent] },
-    r2: { a: [concurrent, old] },
-    r3: { a: [replacing] },
-  }, { keyspace: { siblings: true } });
+  const page = await listed(
+    { r1: { a: [replacing, concurrent] }, r2: { a: [concurrent, old] }, r3: { a: [replacing] } },
+    { keyspace: { siblings: true } },
+  );
   assertEquals(statesOf(page), ["a: current stale stale"]);
   assertEquals(page.entries[0]!.newest.map(({ value }) => value), ["new", "other"]);
 });

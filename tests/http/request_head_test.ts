@@ -24,14 +24,17 @@ Deno.test("A head has the method, path and query as sent, and headers by lower-c
   const { method, path, query, length, keepsAlive, expectsContinue, isOld } = head.value;
   assertEquals([method, path, query, length], ["PUT", "/v1/a%2Fb/..", "x=%41&y", 12]);
   assertEquals([keepsAlive, expectsContinue, isOld], [true, false, false]);
-  assertEquals([...head.value.headers], [
-    ["host", "a:1"],
-    ["x-quartet-level", "two"],
-    ["content-length", "12"],
-    ["accept", "a, b"],
-    ["empty", ""],
-    ["x-forwarded-for", "a, b"],
-  ]);
+  assertEquals(
+    [...head.value.headers],
+    [
+      ["host", "a:1"],
+      ["x-quartet-level", "two"],
+      ["content-length", "12"],
+      ["accept", "a, b"],
+      ["empty", ""],
+      ["x-forwarded-for", "a, b"],
+    ],
+  );
 });
 
 Deno.test("A connection stays open by default, and in HTTP/1.0 only if the client asks for it", () => {

@@ -72,10 +72,13 @@ Deno.test("The numbers of an item keep all their digits", async () => {
   assertEquals((await http.ask("GET", "/items/n")).json.value, "1234567890123456789");
   const deep = `{"value":12345678901234567890,"level":${"[".repeat(100_000)}${"]".repeat(100_000)}}`;
   const { status, json } = await http.ask("PUT", "/items/n", { body: deep, headers: JSON_TYPE });
-  assertEquals([status, json.error.message], [
-    400,
-    "the body, line 1, column 295: nested deeper than 256 levels; use fewer levels, or send it as text",
-  ]);
+  assertEquals(
+    [status, json.error.message],
+    [
+      400,
+      "the body, line 1, column 295: nested deeper than 256 levels; use fewer levels, or send it as text",
+    ],
+  );
 });
 
 Deno.test("A compressed body is rejected", async () => {

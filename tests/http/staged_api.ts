@@ -99,19 +99,22 @@ export class StagedApi {
       return Promise.resolve(result);
     };
     const silence = fail<Failure>({ code: "timeout", message: "no answer" });
-    this.api = new HttpApi({
-      config: given,
-      selfId: this.stage.id,
-      loadHelp: options.loadHelp,
-      ask: options.ask ?? ask,
-      askMember: (member, request) =>
-        member === this.stage.id
-          ? ask(request)
-          : Promise.resolve(options.answerOf?.(member, request) ?? silence),
-      status: () => this.stage.status(),
-      wasDialledBy: (peer) => this.dialledBy.has(peer),
-      metrics: () => ({ ...this.stage.metrics(), ...HOST_METRICS }),
-    }, { host, port: 8411 });
+    this.api = new HttpApi(
+      {
+        config: given,
+        selfId: this.stage.id,
+        loadHelp: options.loadHelp,
+        ask: options.ask ?? ask,
+        askMember: (member, request) =>
+          member === this.stage.id
+            ? ask(request)
+            : Promise.resolve(options.answerOf?.(member, request) ?? silence),
+        status: () => this.stage.status(),
+        wasDialledBy: (peer) => this.dialledBy.has(peer),
+        metrics: () => ({ ...this.stage.metrics(), ...HOST_METRICS }),
+      },
+      { host, port: 8411 },
+    );
   }
 
   /** Sends a request: `ask("PUT", "/items/a?level=ONE", { body: { value: 1 } })`. */

@@ -39,10 +39,10 @@ Deno.test("The event stream begins with the current values or after a cursor, an
   assertEquals([state.status, state.type], [200, "text/event-stream; charset=utf-8"]);
   assertEquals(state.headers, { "X-Accel-Buffering": "no" }, "nginx must pass the events on at once");
   const [retry, begin, reset] = await eventsOf(state, 3);
-  assertEquals([retry, begin], [
-    "retry: 1000\n\n",
-    'event: progress\nid: 0\ndata: {"changes":[],"next":"0"}\n\n',
-  ]);
+  assertEquals(
+    [retry, begin],
+    ["retry: 1000\n\n", 'event: progress\nid: 0\ndata: {"changes":[],"next":"0"}\n\n'],
+  );
   assertMatch(
     reset!,
     /^id: (\S+)\ndata: \{"reset":true,"changes":\[\{"key":"user:1","value":"a",.*"next":"\1"\}\n\n$/,

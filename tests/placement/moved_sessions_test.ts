@@ -24,9 +24,10 @@ function putInSession(cluster: StagedCluster, through: string, key: string): str
 Deno.test("H12: a new replica of a key knows that it may lack a write that a session made during the move", () => {
   const from: StageOptions = { memberCount: 4, main: MAIN };
   const to: StageOptions = { memberCount: 5, main: MAIN };
-  const copying = new StagedCluster({ ...to, moving: { from, step: "copy" } }, {
-    before: new StagedCluster(from),
-  });
+  const copying = new StagedCluster(
+    { ...to, moving: { from, step: "copy" } },
+    { before: new StagedCluster(from) },
+  );
   copying.tick(8000);
   const old = keyspacesOf(configOf(from)).get("main")!;
   const next = keyspacesOf(configOf(to)).get("main")!;

@@ -28,10 +28,12 @@ Deno.test("A link with anything that the page cannot do is refused", () => {
     "30,heal,r1",
     "",
   ];
-  const heads = [["ring", "constructor"], ["challenge=", "challenge=toString"], ["at=30", "at=99999999"], [
-    "=5",
-    "=9",
-  ]] as const;
+  const heads = [
+    ["ring", "constructor"],
+    ["challenge=", "challenge=toString"],
+    ["at=30", "at=99999999"],
+    ["=5", "=9"],
+  ] as const;
   const wrong = [
     ...actions.map((action) => `${link}&do=${action}`),
     ...heads.map(([a, b]) => link.replace(a, b)),

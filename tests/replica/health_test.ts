@@ -81,11 +81,10 @@ Deno.test("health: a slow request is logged, but not many in a second", () => {
     { write: (_level, _text, fields) => steps = fields?.steps },
     () => ({ monotonicMs: 0, wallMs: 0 }),
   );
-  const trace = [{ at_ms: 0.2, what: "asked", replicas: ["r2", "r3"] }, {
-    at_ms: 612,
-    what: "acked",
-    replica: "r2",
-  }];
+  const trace = [
+    { at_ms: 0.2, what: "asked", replicas: ["r2", "r3"] },
+    { at_ms: 612, what: "acked", replica: "r2" },
+  ];
   journal.onSlow({ op: "put", keyspace: "main", level: "ALL", outcome: "ok", ms: 612, steps: trace });
   assertEquals(steps, "0 ms asked r2 r3; 612 ms acked r2");
 });

@@ -124,9 +124,15 @@ Deno.test("The keyspace decides whether siblings are kept, in data and in hints,
   const merge = mergeOf(parsed.value);
   const [x, y] = [record(4, "x"), record(5, "y")];
   for (
-    const [name, stamps] of [["a", [5]], ["ab", [5, 4]], ["main", [5]], ["a-b", [5, 4]], ["abc", [
-      5,
-    ]]] as const
+    const [name, stamps] of [
+      ["a", [5]],
+      ["ab", [5, 4]],
+      ["main", [5]],
+      ["a-b", [5, 4]],
+      ["abc", [
+        5,
+      ]],
+    ] as const
   ) {
     const stampsOf = (bytes: Uint8Array): number[] => decodeRecord(bytes).map(({ stamp }) => stamp);
     for (const [first, second] of [[x, y], [y, x]] as const) {

@@ -47,11 +47,10 @@ Deno.test({
       operationCount: 100,
     };
     const early = await etcd.load.run(command);
-    assertEquals([early.latency.count, early.errorCount, early.firstError], [
-      0,
-      100,
-      "a get returned no value",
-    ]);
+    assertEquals(
+      [early.latency.count, early.errorCount, early.firstError],
+      [0, 100, "a get returned no value"],
+    );
     const syncCount = await etcd.syncCount!();
     const puts = await etcd.load.run({ ...command, op: "put" });
     assertEquals([puts.latency.count, puts.errorCount], [100, 0]);

@@ -128,11 +128,10 @@ Deno.test("The sentences on speed have rounded medians, and name each release th
   const latency = savedTableOf({ ...MACHINE, release: "1.0.0" }, "source", {
     remarks: [],
     titles: ["times in ms", "etcd", "strong"],
-    rows: [["gap, leader frozen", "4444 (1–5000)", "333 (1–400)"], [
-      "gap, leader killed",
-      "22 (1–30)",
-      "1 (0–2)",
-    ]],
+    rows: [
+      ["gap, leader frozen", "4444 (1–5000)", "333 (1–400)"],
+      ["gap, leader killed", "22 (1–30)", "1 (0–2)"],
+    ],
   });
   const [setup, , puts, gets, failover] = speedText(etcd, ycsb, latency).split("\n");
   assertMatch(setup!, /^We measured quartet 2\.0\.0 on 2 cores \(a processor\) and quartet 1\.0\.0 on /);

@@ -166,12 +166,15 @@ Deno.test({
       return parsed.value;
     };
     const first = await init("first.toml");
-    assertEquals([first.content.faults, [...first.keyspaces.keys()].sort()], [true, [
-      "carts",
-      "items",
-      "ledger",
-      "main",
-    ]]);
+    assertEquals(
+      [first.content.faults, [...first.keyspaces.keys()].sort()],
+      [true, [
+        "carts",
+        "items",
+        "ledger",
+        "main",
+      ]],
+    );
     using _taken = Deno.listen({ hostname, port: first.members[0]!.http!.port });
     const second = await init("second.toml");
     assert(second.cluster !== first.cluster && second.members[0]!.port !== first.members[0]!.port);

@@ -22,10 +22,11 @@ const RUN: RunSummary = {
 const NAMES = ["log: cut", "log: damaged"];
 
 Deno.test("The summary of a soak does not depend on the order of its runs", () => {
-  const runs: RunSummary[] = [RUN, { ...RUN, seed: 3, trace: "bb", wrong: "two values" }, {
-    ...RUN,
-    seed: 9,
-  }];
+  const runs: RunSummary[] = [
+    RUN,
+    { ...RUN, seed: 3, trace: "bb", wrong: "two values" },
+    { ...RUN, seed: 9 },
+  ];
   const [summary, other] = [runs, runs.toReversed()].map((each) => {
     const tally = new SoakTally(NAMES);
     for (const run of each) tally.add(run);

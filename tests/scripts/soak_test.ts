@@ -120,11 +120,10 @@ Deno.test("A soak names the seed of a worker that dies, and runs the other seeds
       onDeath: (seed) => died.push(seed),
     });
     const isComplete = await processes.ended();
-    assertEquals({ passed: passed.sort(), died: died.sort(), isComplete }, {
-      passed: [100, 103, 104, 105],
-      died: [101, 102, 106],
-      isComplete: true,
-    });
+    assertEquals(
+      { passed: passed.sort(), died: died.sort(), isComplete },
+      { passed: [100, 103, 104, 105], died: [101, 102, 106], isComplete: true },
+    );
   } finally {
     await Deno.remove(directory, { recursive: true });
   }

@@ -75,14 +75,17 @@ function start(flags: Partial<Consents> = {}): Command {
     await finishEmptying(directory);
     let outcome = file.value.secret === undefined ? "starts open" : "starts";
     const starting = { id: "r1", file: file.value, site: siteAt(directory), onWait: () => {} };
-    const prepared = await prepareStart({ ...starting, isRebuilt: false, acceptLoss: [], ...flags }, {
-      whileLocked: async (action) => {
-        const disk = await openLockedDisk(directory);
-        return await action(disk).finally(() => disk.close());
+    const prepared = await prepareStart(
+      { ...starting, isRebuilt: false, acceptLoss: [], ...flags },
+      {
+        whileLocked: async (action) => {
+          const disk = await openLockedDisk(directory);
+          return await action(disk).finally(() => disk.close());
+        },
+        tryAddresses: () => undefined,
+        setAside: () => setAside(directory).then(() => void (outcome = "rebuilds")),
       },
-      tryAddresses: () => undefined,
-      setAside: () => setAside(directory).then(() => void (outcome = "rebuilds")),
-    });
+    );
     if (!prepared.ok) throw new Error(prepared.failure.message);
     return outcome === "starts" && prepared.value.start.stored.vote.chosen.number === 0
       ? "starts anew"

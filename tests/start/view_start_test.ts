@@ -41,20 +41,15 @@ Deno.test("Members are sorted by address, and the first K hold copies", () => {
     "10.0.0.21:8080 10.0.0.21:18080",
   ]);
   const keyspace = config.keyspaces.get("kv")!;
-  assertEquals([config.defaultKeyspace, config.httpKeyspace, config.keyspaces.size, config.faults], [
-    "kv",
-    "kv",
-    1,
-    false,
-  ]);
+  assertEquals(
+    [config.defaultKeyspace, config.httpKeyspace, config.keyspaces.size, config.faults],
+    ["kv", "kv", 1, false],
+  );
   const { keys, partitioner, replication, defaultLevel, coordination } = keyspace;
-  assertEquals([keys, partitioner, replication, defaultLevel, coordination], [
-    "text",
-    "all",
-    3,
-    "ONE",
-    "spread",
-  ]);
+  assertEquals(
+    [keys, partitioner, replication, defaultLevel, coordination],
+    ["text", "all", 3, "ONE", "spread"],
+  );
   const others = started({ VIEW: VIEW.split(",").reverse().join(" , "), IPPORT: "10.0.0.21:8080", K: "3" });
   assertEquals(others.config, config, "the order of VIEW does not matter");
 });

@@ -64,10 +64,10 @@ Deno.test("a directory names its owner when another replica opens it", async () 
   const store = new StoreUnderTest();
   await restart(store);
   for (
-    const [who, other] of [[{ ...R1, id: "r2" }, "r2 of lab"], [
-      { ...R1, cluster: "prod" },
-      "r1 of prod",
-    ]] as const
+    const [who, other] of [
+      [{ ...R1, id: "r2" }, "r2 of lab"],
+      [{ ...R1, cluster: "prod" }, "r1 of prod"],
+    ] as const
   ) {
     const error = await failure(restart(store, who));
     assert(error instanceof DirectoryError);

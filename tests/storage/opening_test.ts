@@ -70,11 +70,10 @@ Deno.test("A directory that lacks its manifest or a table is refused, and not ch
     const names = store.disk.names();
     const error = await failureOf(store);
     assert(error instanceof CorruptionError, `without ${missing}: ${error}`);
-    assertEquals([error.file, error.message.includes("no such file"), store.disk.names()], [
-      missing[0],
-      true,
-      names,
-    ]);
+    assertEquals(
+      [error.file, error.message.includes("no such file"), store.disk.names()],
+      [missing[0], true, names],
+    );
   }
 });
 

@@ -22,13 +22,10 @@ Deno.test("A client without a hello gets replies with its request ids", async ()
   await using replica = lone();
   using client = await RawClient.open(replica.transport.port);
   const { hello } = await client.line();
-  assertEquals([hello.protocol, hello.cluster, hello.id, hello.epoch, hello.auth], [
-    1,
-    "lab",
-    "r1",
-    "9f3a",
-    false,
-  ]);
+  assertEquals(
+    [hello.protocol, hello.cluster, hello.id, hello.epoch, hello.auth],
+    [1, "lab", "r1", "9f3a", false],
+  );
   await client.send(
     '{"id":"a","op":"get","key":7}\n[{"id":2,"op":"get","key":8},{"id":3,"op":"get","key":9}]\n',
   );
@@ -58,12 +55,10 @@ Deno.test("A malformed first line gets a reason and closes the connection; the s
     await client.line();
     await client.send(`${first}\n{"id":1,"op":"get","key":1}\n`);
     const answer = await client.line();
-    assertEquals([answer.id, answer.ok, answer.error, answer.definite], [
-      null,
-      false,
-      "malformed_request",
-      true,
-    ]);
+    assertEquals(
+      [answer.id, answer.ok, answer.error, answer.definite],
+      [null, false, "malformed_request", true],
+    );
     assertEquals(await client.line(), undefined);
   }
   assertEquals(replica.requests.length, 0);
@@ -78,12 +73,10 @@ Deno.test("A later malformed line gets a failure, with its id if it can be read,
   );
   const answers = [await client.line(), await client.line(), await client.line(), await client.line()];
   const byId = new Map(answers.map((answer) => [answer.id, answer.error ?? "ok"]));
-  assertEquals([byId.get(1), byId.get(null), byId.get(2), byId.get(3)], [
-    "ok",
-    "malformed_request",
-    "malformed_request",
-    "ok",
-  ]);
+  assertEquals(
+    [byId.get(1), byId.get(null), byId.get(2), byId.get(3)],
+    ["ok", "malformed_request", "malformed_request", "ok"],
+  );
 });
 
 Deno.test("A first request with a wrong field gets a failure, and the connection stays open", async () => {

@@ -24,11 +24,10 @@ Deno.test("Origins are decoded correctly however many are in the cache", () => {
 });
 
 Deno.test("A truncated record throws and does not affect later ones", () => {
-  const whole = encodeRecord([{ stamp: 1, origin: "r1.aaaa", value: "x" }, {
-    stamp: 2,
-    origin: "r2.abcdef",
-    value: "y",
-  }]);
+  const whole = encodeRecord([
+    { stamp: 1, origin: "r1.aaaa", value: "x" },
+    { stamp: 2, origin: "r2.abcdef", value: "y" },
+  ]);
   for (let length = 0; length < whole.length; length++) {
     assertThrows(() => decodeRecord(whole.subarray(0, length)));
   }

@@ -7,11 +7,10 @@ import { writtenVersions } from "./written_versions.ts";
 
 Deno.test("A stamp converts back to its millisecond, also in the year 2100", () => {
   const now = 1_750_000_000_000;
-  assertEquals([wallMsOf(stampOf(now)), wallMsOf(stampOf(now) + 2047), wallMsOf(stampOf(now) + 2048)], [
-    now,
-    now,
-    now + 1,
-  ]);
+  assertEquals(
+    [wallMsOf(stampOf(now)), wallMsOf(stampOf(now) + 2047), wallMsOf(stampOf(now) + 2048)],
+    [now, now, now + 1],
+  );
   assert(isStamp(stampOf(4_102_444_800_000)));
   assertEquals([0, -1, 1.5, NaN, Infinity, STAMP_MAX, "7", null, undefined].filter(isStamp), []);
 });

@@ -101,10 +101,10 @@ export class TimeAxis {
   /** Ticks at round times, counted from `originMs`. */
   ticks(originMs = 0): readonly Tick[] {
     let ticks: Tick[] = [];
-    const ends = [{ ms: this.firstMs, x: -TICK_PX_MIN }, {
-      ms: this.lastMs,
-      x: this.width + TICK_PX_MIN / 2,
-    }];
+    const ends = [
+      { ms: this.firstMs, x: -TICK_PX_MIN },
+      { ms: this.lastMs, x: this.width + TICK_PX_MIN / 2 },
+    ];
     for (const stepMs of TICK_STEPS_MS) {
       const fixed = [ends[0]!, ...ticks, ends[1]!];
       const added = fixed.slice(1).flatMap((right, index) =>

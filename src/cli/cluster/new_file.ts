@@ -49,8 +49,8 @@ ${secret === undefined ? '# secret = "at least sixteen characters"' : `secret = 
 ${hasFaults ? "" : "# "}faults = true
 
 ${places ? "" : "# For several machines, run quartet client init with their addresses.\n"}${
-    replicas.join("\n")
-  }
+  replicas.join("\n")
+}
 [keyspace.main]
 keys = "text"                     # or "byte": the integers 0 to 255
 partitioner = "consistent-hash"   # spreads the keys over the replicas
@@ -65,10 +65,10 @@ replication = ${copies}
 ${hasFaults ? exampleKeyspaces(copies) : ""}
 [settings]
 ${
-    secret === undefined
-      ? ""
-      : 'tls = "required"                  # or "preferred", "off"; see quartet help security\n'
-  }# request_timeout_ms = 2000       # time limit of a request
+  secret === undefined
+    ? ""
+    : 'tls = "required"                  # or "preferred", "off"; see quartet help security\n'
+}# request_timeout_ms = 2000       # time limit of a request
 # failure_timeout_ms = 1000       # a replica that is silent for this long counts as down
 # value_bytes_max = 1048576       # the largest value, up to 16 MiB
 # memory_bytes_max = 0            # memory limit of a replica; 0: the memory of the machine

@@ -112,28 +112,28 @@ ${flagLines(REPLICA_FLAGS).join("\n")}
 
 ENVIRONMENT
 ${
-    rowLines([
-      ...VIEW_ENVIRONMENT,
-      [
-        "QUARTET_LISTEN",
-        "like --listen; QUARTET_LISTEN_HTTP is like --listen-http",
-      ],
-      ["QUARTET_INSECURE", "1 is like --insecure, but gives up no secret"],
-      ...SECRET_ENVIRONMENT,
-    ]).join("\n")
-  }
+  rowLines([
+    ...VIEW_ENVIRONMENT,
+    [
+      "QUARTET_LISTEN",
+      "like --listen; QUARTET_LISTEN_HTTP is like --listen-http",
+    ],
+    ["QUARTET_INSECURE", "1 is like --insecure, but gives up no secret"],
+    ...SECRET_ENVIRONMENT,
+  ]).join("\n")
+}
 
 FILES
 ${
-    rowLines([
-      ["cluster.toml", "the cluster file: replicas, addresses, keyspaces, settings"],
-      [LOCAL_FILE, "the cluster file that --local writes"],
-      ["data/ID", "data directory: log, tables and identity; created if it does not exist"],
-      ["data/ID.TIME", "old data after --rebuild; remove it when the replica is refilled"],
-      ["data/ID/old-TIME", "the same, if data/ID is a mount point or a link"],
-      ["data/ID/configuration.json", "the agreed members, keyspaces and settings"],
-    ]).join("\n")
-  }
+  rowLines([
+    ["cluster.toml", "the cluster file: replicas, addresses, keyspaces, settings"],
+    [LOCAL_FILE, "the cluster file that --local writes"],
+    ["data/ID", "data directory: log, tables and identity; created if it does not exist"],
+    ["data/ID.TIME", "old data after --rebuild; remove it when the replica is refilled"],
+    ["data/ID/old-TIME", "the same, if data/ID is a mount point or a link"],
+    ["data/ID/configuration.json", "the agreed members, keyspaces and settings"],
+  ]).join("\n")
+}
 
 EXIT CODES
 ${rowLines(exitRows(REPLICA_EXITS)).join("\n")}

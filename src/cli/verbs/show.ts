@@ -56,9 +56,11 @@ EXAMPLES
       if (!shown.ok) return reportFailure(shown.failure, output);
       const rowsMax = flags.all ? Infinity : ROWS_MAX;
       if (output.isJson) output.json({ ok: true, tables: shown.value });
-      else {for (const line of joinTables(shown.value.map((table) => linesOf(table, rowsMax, output)))) {
+      else {
+        for (const line of joinTables(shown.value.map((table) => linesOf(table, rowsMax, output)))) {
           output.line(line);
-        }}
+        }
+      }
       return 0;
     };
   },

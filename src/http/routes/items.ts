@@ -25,11 +25,12 @@ export function itemRoutes(backend: Backend): Route[] {
       if (!fields.ok) return fields.failure;
       const problem = op === "put" ? encodeJsonValue(fields.value, request) : undefined;
       if (problem !== undefined) return problem;
-      return await answerKey(backend, op, { keyspace, key }, {
-        request,
-        fields: fields.value,
-        respond: (result) => replyResponse(result, jsonOrText),
-      });
+      return await answerKey(
+        backend,
+        op,
+        { keyspace, key },
+        { request, fields: fields.value, respond: (result) => replyResponse(result, jsonOrText) },
+      );
     },
   });
 }

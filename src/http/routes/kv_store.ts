@@ -141,9 +141,10 @@ export function kvStoreRoutes(backend: Backend): Route[] {
           ...readResponses("KvWritten", {
             404: `${NO_STORE[404]}; or no member has the address \`ip_port\``,
           }),
-          ...responsesOf({ 201: "KvSuccess", 409: "KvError" }, {
-            409: `\`update_view\`: ${CHANGE_REASONS[409]}`,
-          }),
+          ...responsesOf(
+            { 201: "KvSuccess", 409: "KvError" },
+            { 409: `\`update_view\`: ${CHANGE_REASONS[409]}` },
+          ),
         },
       },
       answer: (request, { key = "" }) =>

@@ -72,27 +72,28 @@ type Action = (
 /** The routes that acquire, renew and release a lock. */
 export function lockRoutes(backend: Backend): Route[] {
   let calls: Calls | undefined;
-  const answer = (fields: readonly Field[], action: Action): Route["answer"] =>
-  async (
-    request,
-    { keyspace, name = "" },
-  ) => {
-    const problem = conditionProblem(request, "is not allowed with a lock");
-    if (problem !== undefined) return problem;
-    const read = readFields(request, { fields, body: ["json"] });
-    if (!read.ok) return read.failure;
-    if (name === "") return errorResponse(wrongField("name", name, "text"));
-    calls ??= localClient(backend);
-    try {
-      return jsonResponse(
-        200,
-        await action({ calls, keyspace }, name, Object.fromEntries(read.value), request.gone),
-      );
-    } catch (error) {
-      if (!(error instanceof QuartetError)) throw error;
-      return errorResponse(error.held ? { code: "conflict", message: error.message } : error.failure);
-    }
-  };
+  const answer =
+    (fields: readonly Field[], action: Action): Route["answer"] =>
+    async (
+      request,
+      { keyspace, name = "" },
+    ) => {
+      const problem = conditionProblem(request, "is not allowed with a lock");
+      if (problem !== undefined) return problem;
+      const read = readFields(request, { fields, body: ["json"] });
+      if (!read.ok) return read.failure;
+      if (name === "") return errorResponse(wrongField("name", name, "text"));
+      calls ??= localClient(backend);
+      try {
+        return jsonResponse(
+          200,
+          await action({ calls, keyspace }, name, Object.fromEntries(read.value), request.gone),
+        );
+      } catch (error) {
+        if (!(error instanceof QuartetError)) throw error;
+        return errorResponse(error.held ? { code: "conflict", message: error.message } : error.failure);
+      }
+    };
   return [{
     method: "POST",
     path: `${PATH}/acquire`,

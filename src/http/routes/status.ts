@@ -63,9 +63,10 @@ export function statusRoutes(backend: Backend): Route[] {
       isOpen: true,
       described: {
         summary: "Check that the replica serves requests and its data is complete",
-        responses: responsesOf({ 200: "Readiness", 503: "Readiness" }, {
-          503: "the replica does not serve requests, or may lack data; `reason` says which",
-        }),
+        responses: responsesOf(
+          { 200: "Readiness", 503: "Readiness" },
+          { 503: "the replica does not serve requests, or may lack data; `reason` says which" },
+        ),
       },
       answer: () => readiness(backend),
     },
@@ -75,9 +76,10 @@ export function statusRoutes(backend: Backend): Route[] {
       isOpen: true,
       described: {
         summary: "Check that the replica is ready, and has not lost the others",
-        responses: responsesOf({ 200: "Readiness", 503: "Readiness" }, {
-          503: "the replica is not ready, or forms no majority with the members that it reaches",
-        }),
+        responses: responsesOf(
+          { 200: "Readiness", 503: "Readiness" },
+          { 503: "the replica is not ready, or forms no majority with the members that it reaches" },
+        ),
       },
       answer: () => readiness(backend, majorityProblem),
     },
@@ -87,9 +89,12 @@ export function statusRoutes(backend: Backend): Route[] {
       isOpen: true,
       described: {
         summary: "Check that the replica is ready, and that the others have found it since its start",
-        responses: responsesOf({ 200: "Readiness", 503: "Readiness" }, {
-          503: "the replica is not ready, reaches no majority, or has not been dialled by every live peer",
-        }),
+        responses: responsesOf(
+          { 200: "Readiness", 503: "Readiness" },
+          {
+            503: "the replica is not ready, reaches no majority, or has not been dialled by every live peer",
+          },
+        ),
       },
       answer: () => readiness(backend, (own) => dialProblem(own, backend) ?? majorityProblem(own)),
     },
@@ -107,9 +112,10 @@ export function statusRoutes(backend: Backend): Route[] {
       path: "/peers/healthcheck",
       described: {
         summary: "Check that all members are alive",
-        responses: responsesOf({ 200: "PeersHealth", 503: "PeersHealth" }, {
-          503: "at least one member is down; `dead` lists their ids",
-        }),
+        responses: responsesOf(
+          { 200: "PeersHealth", 503: "PeersHealth" },
+          { 503: "at least one member is down; `dead` lists their ids" },
+        ),
       },
       answer: () => {
         const peers = peersOf(backend);

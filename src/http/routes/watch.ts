@@ -107,19 +107,22 @@ async function* eventsOf(
     }
   }
   const begunMs = performance.now();
-  const batches = watchKeys({
-    ask: (request) => {
-      if (request.op !== "watch") return ask(request).then(withSharedValues);
-      const lastedMs = Math.round(performance.now() - begunMs);
-      const waitMs = request.wait_ms ?? Math.min(WAIT_MS_MAX, Math.max(WAIT_MS_MIN, lastedMs));
-      return ask({ ...request, wait_ms: waitMs, isNumbered: true }).then(withSharedValues);
+  const batches = watchKeys(
+    {
+      ask: (request) => {
+        if (request.op !== "watch") return ask(request).then(withSharedValues);
+        const lastedMs = Math.round(performance.now() - begunMs);
+        const waitMs = request.wait_ms ?? Math.min(WAIT_MS_MAX, Math.max(WAIT_MS_MIN, lastedMs));
+        return ask({ ...request, wait_ms: waitMs, isNumbered: true }).then(withSharedValues);
+      },
+      pause: () => Promise.resolve(),
+      onFailure: (why) => {
+        failure = why;
+        end.abort();
+      },
     },
-    pause: () => Promise.resolve(),
-    onFailure: (why) => {
-      failure = why;
-      end.abort();
-    },
-  }, { ...options, signal: end.signal });
+    { ...options, signal: end.signal },
+  );
   for (;;) {
     const { done, value } = await batches.next();
     if (done) {

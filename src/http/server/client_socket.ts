@@ -60,15 +60,18 @@ export class ClientSocket {
     const context = this.#context;
     this.#context = undefined;
     if (context !== undefined && piece[0] === HANDSHAKE_BYTE) {
-      this.#tls = new TlsStream({ context }, {
-        send: (bytes) =>
-          new Promise((resolve, reject) =>
-            this.#socket.write(bytes, (error) => error ? reject(error) : resolve())
-          ),
-        onData: this.#listener.onData,
-        onEnd: (error) => error === undefined ? this.#listener.onEnd() : this.#listener.onClose(),
-        onSecure(): void {},
-      });
+      this.#tls = new TlsStream(
+        { context },
+        {
+          send: (bytes) =>
+            new Promise((resolve, reject) =>
+              this.#socket.write(bytes, (error) => error ? reject(error) : resolve())
+            ),
+          onData: this.#listener.onData,
+          onEnd: (error) => error === undefined ? this.#listener.onEnd() : this.#listener.onClose(),
+          onSecure(): void {},
+        },
+      );
     }
     if (this.#tls === undefined) this.#listener.onData(piece);
     else this.#tls.feed(piece);

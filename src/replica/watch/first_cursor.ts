@@ -36,15 +36,19 @@ export function askLatestCursor(
   const onOutcome = (): void => {
     if (--waitingCount === 0) then(latest);
   };
-  questions.ask(members, { type: "forward", life: 0, request: { op: "watch", keyspace } }, {
-    // Wait for only half of the request timeout, so that the reply still reaches the client in time.
-    deadlineMs: queue.now.monotonicMs + config.settings.requestTimeoutMs / 2,
-    onAnswer: (_from, { reply }) => {
-      if (reply.ok && reply.value.kind === "changes") latest = advanced(latest, reply.value.changes);
-      onOutcome();
+  questions.ask(
+    members,
+    { type: "forward", life: 0, request: { op: "watch", keyspace } },
+    {
+      // Wait for only half of the request timeout, so that the reply still reaches the client in time.
+      deadlineMs: queue.now.monotonicMs + config.settings.requestTimeoutMs / 2,
+      onAnswer: (_from, { reply }) => {
+        if (reply.ok && reply.value.kind === "changes") latest = advanced(latest, reply.value.changes);
+        onOutcome();
+      },
+      onFailure: onOutcome,
     },
-    onFailure: onOutcome,
-  });
+  );
 }
 
 /**

@@ -99,18 +99,22 @@ export class Following {
     const { replica, next } = followed;
     const after = next === undefined ? {} : { after: next };
     const request = { op: "watch", keyspace: this.#keyspace.name, ...after, wait_ms: WAIT_MS } as const;
-    followed.round = questions.ask([replica], { type: "forward", life: 0, request }, {
-      deadlineMs: queue.now.monotonicMs + WAIT_MS + config.settings.requestTimeoutMs,
-      onAnswer: (_from, { reply }) => this.#onReply(followed, reply),
-      onFailure: (_from, why) => {
-        if (why.kind !== "late") return this.#lose();
-        // After a timeout, ask again from the same cursor. A message may have been lost, and the followed replica
-        // usually still has the changes.
-        if (followed.next !== undefined) return this.#ask(followed);
-        this.#fail(`${replica} does not answer`);
-        this.#onReady();
+    followed.round = questions.ask(
+      [replica],
+      { type: "forward", life: 0, request },
+      {
+        deadlineMs: queue.now.monotonicMs + WAIT_MS + config.settings.requestTimeoutMs,
+        onAnswer: (_from, { reply }) => this.#onReply(followed, reply),
+        onFailure: (_from, why) => {
+          if (why.kind !== "late") return this.#lose();
+          // After a timeout, ask again from the same cursor. A message may have been lost, and the followed replica
+          // usually still has the changes.
+          if (followed.next !== undefined) return this.#ask(followed);
+          this.#fail(`${replica} does not answer`);
+          this.#onReady();
+        },
       },
-    });
+    );
   }
 
   #onReply(followed: Followed, reply: ForwardedMessage["reply"]): void {

@@ -191,8 +191,9 @@ export class ConfigDraw {
         ...next,
         settings: { ...next.settings, [key]: this.#drawValue(key, SETTING_KEYS[key]!) },
       });
-      next = firstValid(edited, (config, { settings }) =>
-        fits(config) && configOf({ ...LARGEST, settings }).ok) ?? next;
+      next =
+        firstValid(edited, (config, { settings }) => fits(config) && configOf({ ...LARGEST, settings }).ok) ??
+          next;
     }
     return next;
   }

@@ -115,10 +115,10 @@ export function drawAbsence(seed: number): Scenario {
 function drawEventual(random: Random, replicas: number): Record<string, unknown> {
   return {
     keys: "text",
-    ...random.pick([{ partitioner: "all", replication: replicas }, {
-      partitioner: "consistent-hash",
-      replication: 3,
-    }]),
+    ...random.pick([
+      { partitioner: "all", replication: replicas },
+      { partitioner: "consistent-hash", replication: 3 },
+    ]),
     hinted_handoff: random.chance(700),
   };
 }

@@ -202,10 +202,7 @@ async function isServed(cert: string, key: string, trust: Trust): Promise<boolea
   if (context === undefined) return false;
   const { promise, resolve } = Promise.withResolvers<number | void>();
   const ports = { onData(): void {}, onSecure(): void {}, onEnd: (): void => resolve() };
-  const server = new TlsStream({ context }, {
-    ...ports,
-    send: ([first]) => Promise.resolve(resolve(first)),
-  });
+  const server = new TlsStream({ context }, { ...ports, send: ([first]) => Promise.resolve(resolve(first)) });
   const client = new TlsStream(trust, {
     ...ports,
     send: (bytes) => Promise.resolve(server.feed(bytes.slice())),

@@ -16,10 +16,10 @@ Deno.test("--check does not take the end of a file's name for advice", async () 
       insecureBy: undefined,
       listen: {},
     });
-    assertEquals([finding!.text, finding!.mend], [
-      `${path}: no such file`,
-      "name the cluster file with --config FILE",
-    ]);
+    assertEquals(
+      [finding!.text, finding!.mend],
+      [`${path}: no such file`, "name the cluster file with --config FILE"],
+    );
   }
 });
 

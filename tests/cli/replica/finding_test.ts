@@ -35,12 +35,10 @@ Deno.test("with more clocks, the one that is far from the median is reported", (
 Deno.test("the exit code is that of the most serious failure", () => {
   const [passes, change, damaged] = [FAIL_EXIT.passes, FAIL_EXIT.change, FAIL_EXIT.damaged];
   const of = (...exits: number[]): number => exitOf(exits.map((exit) => failing("data", "t", "m", exit)));
-  assertEquals([of(), of(passes), of(passes, change), of(change, damaged, passes)], [
-    0,
-    passes,
-    change,
-    damaged,
-  ]);
+  assertEquals(
+    [of(), of(passes), of(passes, change), of(change, damaged, passes)],
+    [0, passes, change, damaged],
+  );
   assertEquals(exitOf([fine("disk", "t"), warning("clock", "t", "m")]), 0);
 });
 

@@ -66,10 +66,10 @@ Deno.test("the receipt of a strong keyspace shows the majority needed, and that 
   const own = receiptText({ ...read, level: "ONE", required: 1 }, { ...GET, isOwnCopy: true });
   assertStringIncludes(own, "answered r1 (ONE: its own copy, may be stale)  written");
   assertEquals(
-    failureText({ code: "not_found", message: "key 7 does not exist", acked: ["r1"] }, {
-      ...GET,
-      isOwnCopy: true,
-    }),
+    failureText(
+      { code: "not_found", message: "key 7 does not exist", acked: ["r1"] },
+      { ...GET, isOwnCopy: true },
+    ),
     "not_found: key 7 does not exist  answered r1 (ONE: its own copy, may be stale)",
   );
 });

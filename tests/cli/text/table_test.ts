@@ -57,10 +57,11 @@ Deno.test("a table may have more rows than a function may have arguments", () =>
 });
 
 Deno.test("a table fits the terminal: the widest columns are narrowed equally, and … marks cut text", () => {
-  const rows = [["id", "state", "sees"], ["r1", "ready", "r2 r3 r4 r5 r6"], [
-    "r2",
-    "down: connection refused",
-  ]];
+  const rows = [
+    ["id", "state", "sees"],
+    ["r1", "ready", "r2 r3 r4 r5 r6"],
+    ["r2", "down: connection refused"],
+  ];
   assertEquals(formatTable(rows, { widthMax: 20 }), [
     "id  state  sees",
     "r1  ready  r2 r3 r4…",

@@ -31,11 +31,11 @@ increment n
       { key: "d", exists: true },
     ],
     then: [{ op: "put", key: "a", value: "x\ny" }, { op: "get", key: "b" }],
-    else: [{ op: "delete", key: "c" }, { op: "increment", key: "n", by: -5 }, {
-      op: "increment",
-      key: "n",
-      by: 1,
-    }],
+    else: [
+      { op: "delete", key: "c" },
+      { op: "increment", key: "n", by: -5 },
+      { op: "increment", key: "n", by: 1 },
+    ],
   });
   assertEquals((await parse("get a\r\nelse\r\nget b")).then, [{ op: "get", key: "a" }]);
 });

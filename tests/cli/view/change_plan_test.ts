@@ -10,15 +10,18 @@ function planFrom(before: StageOptions, after: StageOptions, gone?: string[]): C
 
 Deno.test("A plan names members, keyspaces, settings and the keys that replicas copy", () => {
   assertEquals(planFrom({}, { settings: { hints_per_second: 7 } }).changes, ["hints_per_second: 5000 → 7"]);
-  const copies = planFrom({ memberCount: 3, main: { replication: 2 } }, {
-    memberCount: 4,
-    main: { replication: 3 },
-  });
-  assertEquals([copies.changes, copies.leaderless[0]], [[
-    "r4 joins",
-    "keyspace main: keys=byte partitioner=all replication=2 → keys=byte partitioner=all replication=3",
-    "copies of the keys of main: r3 100 %",
-  ], undefined]);
+  const copies = planFrom(
+    { memberCount: 3, main: { replication: 2 } },
+    { memberCount: 4, main: { replication: 3 } },
+  );
+  assertEquals(
+    [copies.changes, copies.leaderless[0]],
+    [[
+      "r4 joins",
+      "keyspace main: keys=byte partitioner=all replication=2 → keys=byte partitioner=all replication=3",
+      "copies of the keys of main: r3 100 %",
+    ], undefined],
+  );
   const added = planFrom({ memberCount: 3 }, { memberCount: 3, others: { carts: {} } });
   assertEquals(added.changes, ["keyspace carts is new: keys=byte partitioner=all replication=3"]);
   const hidden = planFrom({ memberCount: 3, others: { carts: {} } }, { memberCount: 3 });

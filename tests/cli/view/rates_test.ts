@@ -14,10 +14,10 @@ function look(
 }
 
 Deno.test("Requests per second, failures and latencies are those between two reports, over all replicas", () => {
-  const before = new Map([["r1", look(1000, { ok: 100, failed: 0 })], [
-    "r2",
-    look(1000, { ok: 10, failed: 3 }),
-  ]]);
+  const before = new Map([
+    ["r1", look(1000, { ok: 100, failed: 0 })],
+    ["r2", look(1000, { ok: 10, failed: 3 })],
+  ]);
   const now = new Map([
     ["r1", look(3000, { ok: 300, failed: 0 })],
     ["r2", look(3000, { ok: 10, failed: 7 })],

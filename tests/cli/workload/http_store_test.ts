@@ -4,10 +4,14 @@ import { UsageError } from "../../../src/cli/text/arguments.ts";
 import { askStore, HTTP_STORE_FLAGS } from "../../../src/cli/workload/http_store.ts";
 
 Deno.test("A failed put may have happened, unless its connection was refused", async () => {
-  const answers = [[200, ""], [500, ""], [404, ""], [404, ""], [200, '{"a":{"b":"v"}}'], [
-    200,
-    "{}",
-  ]] as const;
+  const answers = [
+    [200, ""],
+    [500, ""],
+    [404, ""],
+    [404, ""],
+    [200, '{"a":{"b":"v"}}'],
+    [200, "{}"],
+  ] as const;
   const seen: string[] = [];
   const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, async (request) => {
     const [status, body] = answers[seen.length]!;
@@ -21,15 +25,18 @@ Deno.test("A failed put may have happened, unless its connection was refused", a
       .then(({ exchange: _, ...completion }) => completion);
   const results = [await ask("v"), await ask("v"), await ask("v"), await ask(), await ask(), await ask()];
   await server.shutdown();
-  assertEquals([...results, await ask("v")], [
-    { outcome: "ok" },
-    { outcome: "info", code: "HTTP 500" },
-    { outcome: "info", code: "HTTP 404" },
-    { outcome: "ok" },
-    { outcome: "ok", value: "v" },
-    { outcome: "info", code: "no text at --field" },
-    { outcome: "fail", code: "ECONNREFUSED" },
-  ]);
+  assertEquals(
+    [...results, await ask("v")],
+    [
+      { outcome: "ok" },
+      { outcome: "info", code: "HTTP 500" },
+      { outcome: "info", code: "HTTP 404" },
+      { outcome: "ok" },
+      { outcome: "ok", value: "v" },
+      { outcome: "info", code: "no text at --field" },
+      { outcome: "fail", code: "ECONNREFUSED" },
+    ],
+  );
   assertEquals(seen[0], 'POST application/json {"k": "v"}');
 });
 

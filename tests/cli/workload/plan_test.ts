@@ -51,13 +51,10 @@ Deno.test("All flags except --history have a default, and levels are case-insens
   });
   assert(planOf({ sessions: "" }).hasSessions);
   const plan = planOf({ "write-level": "two", mix: "0.25", seed: "0", "no-final": "", seconds: "0.5" });
-  assertEquals([plan.writeLevel, plan.getPerMille, plan.seed, plan.isCompared, plan.seconds], [
-    "TWO",
-    250,
-    0,
-    false,
-    0.5,
-  ]);
+  assertEquals(
+    [plan.writeLevel, plan.getPerMille, plan.seed, plan.isCompared, plan.seconds],
+    ["TWO", 250, 0, false, 0.5],
+  );
 });
 
 Deno.test("A flag out of its range is refused, with the range", () => {

@@ -190,10 +190,10 @@ Deno.test("a session joins the tokens of concurrent answers, so that no write is
   const tokenOf = (vector: Record<string, number>, expiredMs: number): string =>
     encodeSession({ stamp: Math.max(...Object.values(vector)), vector, expiredMs });
   const [one, other] = [{ "r1.aa": 3584000000000000 }, { "r2.bb": 3584000000004096 }];
-  const answers = [{ ...RECEIPT, session: tokenOf(one, 1_700_000_000_005) }, {
-    ...RECEIPT,
-    session: tokenOf(other, 1_700_000_000_000),
-  }];
+  const answers = [
+    { ...RECEIPT, session: tokenOf(one, 1_700_000_000_005) },
+    { ...RECEIPT, session: tokenOf(other, 1_700_000_000_000) },
+  ];
   return withReplica([...answers, errorOf("not_found")], {}, async (kv, received) => {
     const session = kv.session();
     await Promise.all([session.put("a", "1"), session.put("b", "2")]);

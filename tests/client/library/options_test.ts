@@ -70,9 +70,12 @@ Deno.test("Each method refuses options that it cannot read, or that a request wo
   await using cluster = await SimCluster.start({ replicas: 1, keyspace: KEYSPACE });
   const kv = await cluster.connect();
   const unread = [new Date(0), AbortSignal.abort(), Promise.resolve({}), new Headers({ ttl: "1h" })];
-  const dropped = [{ ttl_ms: () => 5 }, { level: Symbol() }, { signal: new AbortController() }, {
-    ttl: null,
-  }];
+  const dropped = [
+    { ttl_ms: () => 5 },
+    { level: Symbol() },
+    { signal: new AbortController() },
+    { ttl: null },
+  ];
   for (const options of [...unread, ...dropped, { keyspace: undefined }]) {
     for (const [method, call] of Object.entries(callsWith(kv, options))) {
       const name = `${method} with ${Deno.inspect(options)}`;

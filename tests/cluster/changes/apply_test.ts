@@ -30,15 +30,15 @@ clusterTest("setting: takes effect everywhere, and survives a restart", {
 }, async (cluster) => {
   const changed = await cluster.client("--json", "setting", "hints_per_second", "100");
   const { took_ms, ...rest } = JSON.parse(changed.stdout);
-  assertEquals([rest, typeof took_ms], [
-    {
+  assertEquals(
+    [rest, typeof took_ms],
+    [{
       ok: true,
       number: 1,
       changes: ["hints_per_second: 5000 → 100"],
       replicas: cluster.ids,
-    },
-    "number",
-  ]);
+    }, "number"],
+  );
   await cluster.stop("r2");
   await cluster.start("r2");
   const { replicas, content } = JSON.parse((await cluster.client("--json", "config")).stdout);

@@ -79,8 +79,8 @@ Deno.test({
     for (const isDetached of [false, true]) {
       const program = `
         import { stopOnSignals } from ${
-        JSON.stringify(import.meta.resolve("../../../src/cli/local/signals.ts"))
-      };
+          JSON.stringify(import.meta.resolve("../../../src/cli/local/signals.ts"))
+        };
         stopOnSignals((why) => Deno.exit(why === "SIGINT" ? 0 : 1), { isDetached: ${isDetached} });
         setTimeout(() => Deno.exit(2), 30_000);
         console.log("listening");`;

@@ -85,10 +85,10 @@ class Program implements AsyncDisposable {
   /** Lets the program check its results and end. */
   async finish(): Promise<void> {
     await this.#input.close();
-    assertEquals({ code: (await this.#child.status).code, errors: await this.#errors }, {
-      code: 0,
-      errors: "",
-    });
+    assertEquals(
+      { code: (await this.#child.status).code, errors: await this.#errors },
+      { code: 0, errors: "" },
+    );
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -224,9 +224,12 @@ guardTest("restore: --since does not trust the index of a log that has begun aga
   const doubt = "is one copy";
   const yesterdayMs = Date.now() - 86_400_000;
   await writeBackup(`${at}/old`, { ledger: { index: 900 } }, { a: ["1"] }, { createdMs: yesterdayMs });
-  await writeBackup(`${at}/stale`, { ledger: { index: 900, doubt } }, { a: ["1"] }, {
-    written_ms: yesterdayMs,
-  });
+  await writeBackup(
+    `${at}/stale`,
+    { ledger: { index: 900, doubt } },
+    { a: ["1"] },
+    { written_ms: yesterdayMs },
+  );
   await writeBackup(`${at}/new`, { ledger: { index: 5 } }, { a: ["2"] }, { written_ms: Date.now() });
   await writeBackup(`${at}/left`, { ledger: { index: 5, doubt } }, { a: ["2"] }, { written_ms: Date.now() });
   for (const name of ["new", "left"]) {
@@ -246,9 +249,12 @@ guardTest(
     const nowMs = Date.now();
     const keys = { a: ["1"], b: ["2"] };
     await writeBackup(`${at}/last`, { ledger: { index: 20 } }, { a: ["1"] }, { createdMs: nowMs - 5000 });
-    await writeBackup(`${at}/stopped`, { ledger: { index: 20, doubt: "is one copy" } }, { a: ["1"] }, {
-      written_ms: nowMs - 5000,
-    });
+    await writeBackup(
+      `${at}/stopped`,
+      { ledger: { index: 20, doubt: "is one copy" } },
+      { a: ["1"] },
+      { written_ms: nowMs - 5000 },
+    );
     for (const index of [3, 20]) {
       await writeBackup(`${at}/left`, { ledger: { index } }, keys, { written_ms: nowMs - 1000 });
       await run("restore @/left --merge --since @/last", "ledger: 1 written");
@@ -269,16 +275,22 @@ guardTest("restore: --since takes nothing from an earlier state of the same log"
   // The next entry of the log has deleted b, which leaves no time in a backup.
   await writeBackup(`${at}/deleted`, { ledger: { index: 5, doubt } }, { a: ["1"] }, { times });
   // This backup began before the first write of b, and took its snapshot after the second.
-  await writeBackup(`${at}/slow`, { ledger: { index: 5 } }, { a: ["1"], b: ["2"] }, {
-    createdMs: nowMs - 5000,
-  });
+  await writeBackup(
+    `${at}/slow`,
+    { ledger: { index: 5 } },
+    { a: ["1"], b: ["2"] },
+    { createdMs: nowMs - 5000 },
+  );
   for (const name of ["deleted", "slow"]) {
     await run(`restore @/left --merge --since @/${name}`, "ledger: 0 written");
   }
   // --accept-loss has given up the write of c, so b is in another log.
-  await writeBackup(`${at}/lost`, { ledger: { index: 5, doubt } }, { a: ["1"], c: ["1"] }, {
-    times: { ...times, c: nowMs - 7000 },
-  });
+  await writeBackup(
+    `${at}/lost`,
+    { ledger: { index: 5, doubt } },
+    { a: ["1"], c: ["1"] },
+    { times: { ...times, c: nowMs - 7000 } },
+  );
   await run("restore @/left --merge --since @/lost", "ledger: 1 written");
 });
 

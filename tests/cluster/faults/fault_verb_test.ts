@@ -52,10 +52,10 @@ clusterTest(
     await untilAlive(client, "r4", ["r3"]);
     for (const id of cluster.ids) {
       const refused = await client.ask(id, { op: "put", key: 2, value: "x", level: "QUORUM" });
-      assertEquals([refused.ok ? "" : refused.failure.code, refused.ok ? 0 : refused.failure.live], [
-        "unavailable",
-        2,
-      ]);
+      assertEquals(
+        [refused.ok ? "" : refused.failure.code, refused.ok ? 0 : refused.failure.live],
+        ["unavailable", 2],
+      );
     }
     const valuesOfKey = () => Promise.all(cluster.ids.map(async (id) => (await client.values(id))[1]));
     assertEquals(await valuesOfKey(), ["left", "left", "right", "right"]);

@@ -51,10 +51,7 @@ Deno.test(
     });
     await t.step("an unknown field is refused", async () => {
       const [answer] = await answersTo('{"id":1,"op":"put","key":"k","value":"v","consistency":"ALL"}');
-      assertEquals([answer!["ok"], answer!["error"]], [
-        false,
-        "malformed_request",
-      ]);
+      assertEquals([answer!["ok"], answer!["error"]], [false, "malformed_request"]);
     });
     await t.step("the example in Python prints what its comments say", async () => {
       assertEquals(await run("python3", "-c", blocksIn("python")[0]!), "r1\nhello\n");

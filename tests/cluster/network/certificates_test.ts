@@ -204,10 +204,10 @@ Deno.test(requiredInCi(NO_OPENSSL, "tls: a wildcard covers one label"), async ()
     const [host, isValid] of [["r1.kv.test", true], ["kv.test", false], ["a.r1.kv.test", false]] as const
   ) {
     const set = { name: host, host, certificate: pem, key, authority: root.pem, refusal: undefined };
-    assertEquals([await openssl.accepts(set), await take(set).then(() => true, () => false)], [
-      isValid,
-      isValid,
-    ]);
+    assertEquals(
+      [await openssl.accepts(set), await take(set).then(() => true, () => false)],
+      [isValid, isValid],
+    );
   }
 });
 

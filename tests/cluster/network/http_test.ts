@@ -84,11 +84,10 @@ clusterTest(
       withinMs: 10_000,
     });
     const refused = await ask(r1, "PUT", "/v1/keyspaces/main/keys/7", { value: "x", level: "ALL" });
-    assertEquals([refused.status, refused.json.error.code, refused.json.error.definite], [
-      503,
-      "unavailable",
-      true,
-    ]);
+    assertEquals(
+      [refused.status, refused.json.error.code, refused.json.error.definite],
+      [503, "unavailable", true],
+    );
     assertEquals(await cluster.stop("r1"), "ended with exit code 0");
   },
 );

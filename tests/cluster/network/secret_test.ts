@@ -43,15 +43,15 @@ Deno.test("A secret comes from a file beside the configuration or from the envir
     "get",
     "7",
   );
-  assertEquals([both.code, both.stderr], [
-    2,
-    "error: both QUARTET_SECRET and QUARTET_SECRET_FILE are set; unset one of them\n",
-  ]);
+  assertEquals(
+    [both.code, both.stderr],
+    [2, "error: both QUARTET_SECRET and QUARTET_SECRET_FILE are set; unset one of them\n"],
+  );
   const short = await client({ QUARTET_SECRET: SECRET.slice(0, 9) }, ...at, "get", "7");
-  assertEquals([short.code, short.stderr], [
-    2,
-    "error: QUARTET_SECRET has 8 characters; a secret has 16 to 1024\n",
-  ]);
+  assertEquals(
+    [short.code, short.stderr],
+    [2, "error: QUARTET_SECRET has 8 characters; a secret has 16 to 1024\n"],
+  );
 
   for (const flag of [[], ["--json"]]) {
     keep(await cluster.client(...flag, "status"));

@@ -61,11 +61,11 @@ clusterTest(
 
 clusterTest("Wrong expiry times are rejected before anything is sent", OPTIONS, async (cluster) => {
   for (
-    const words of [["put", "a", "1", "--ttl", "0s"], ["put", "a", "1", "--ttl", "4000d"], [
-      "expire",
-      "a",
-      "60",
-    ]]
+    const words of [
+      ["put", "a", "1", "--ttl", "0s"],
+      ["put", "a", "1", "--ttl", "4000d"],
+      ["expire", "a", "60"],
+    ]
   ) {
     const { code, stderr } = await cluster.client(...words);
     assertEquals(code, 2);
@@ -111,11 +111,10 @@ clusterTest(
       await kv.expire("a", null);
       assertEquals(await state(), ["1", undefined, undefined], keyspace);
       assertEquals(await kv.expire("missing", 1000), undefined);
-      assertEquals([await post("missing", "?ttl=1s"), await post("a", ""), await post("a", "?ttl=0")], [
-        404,
-        400,
-        400,
-      ]);
+      assertEquals(
+        [await post("missing", "?ttl=1s"), await post("a", ""), await post("a", "?ttl=0")],
+        [404, 400, 400],
+      );
     }
   },
 );

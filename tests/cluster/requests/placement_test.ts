@@ -104,11 +104,14 @@ clusterTest(
     );
 
     const byte = JSON.parse((await cluster.client("--json", "where", "64", "--keyspace", "ranges")).stdout);
-    assertEquals([byte.token, byte.range, byte.preference], [64, { first: 64, last: 127 }, [
-      "r2",
-      "r3",
-      "r4",
-    ]]);
+    assertEquals(
+      [byte.token, byte.range, byte.preference],
+      [64, { first: 64, last: 127 }, [
+        "r2",
+        "r3",
+        "r4",
+      ]],
+    );
     const [{ host, port } = { host: "", port: 0 }] = cluster.places;
     const address = `${host}:${port}`;
     const bare = await runQuartet([

@@ -96,11 +96,10 @@ clusterTest(
       ),
     );
     const all = await cluster.client("keys", "user:");
-    assertEquals([all.code, all.stdout, all.stderr], [
-      0,
-      keys.map((key) => `${key}\n`).join(""),
-      "600 keys\n",
-    ]);
+    assertEquals(
+      [all.code, all.stdout, all.stderr],
+      [0, keys.map((key) => `${key}\n`).join(""), "600 keys\n"],
+    );
     const some = await cluster.client("ls", "--limit", "300", "--level", "one");
     assertEquals(
       some.stdout,

@@ -409,10 +409,10 @@ Deno.test("status --json prints the states and the real ports under both names, 
 Deno.test("An unknown verb or replica is refused with the known ones", async () => {
   await using bench = new Bench();
   const wrong = await bench.task("stauts");
-  assertEquals([wrong.code, wrong.stderr], [
-    2,
-    'unknown verb "stauts"; did you mean status? (--help shows all)\n',
-  ]);
+  assertEquals(
+    [wrong.code, wrong.stderr],
+    [2, 'unknown verb "stauts"; did you mean status? (--help shows all)\n'],
+  );
   const nobody = await bench.task("kill", "r9");
   assertEquals([nobody.code, nobody.stderr], [2, 'no replica "r9"; there are r1, r2\n']);
   assertStringIncludes((await bench.task("kill")).stderr, "kill needs one or more of r1, r2: ");
@@ -420,10 +420,10 @@ Deno.test("An unknown verb or replica is refused with the known ones", async () 
   assertEquals(file.code, 1);
   assertStringIncludes(file.stderr, `cannot start: cannot create the directory ${bench.config}/below: `);
   const idle = await bench.task("status");
-  assertEquals([idle.code, idle.stderr], [
-    1,
-    `no cluster is running in ${bench.data}; start one: deno task cluster --config ${bench.config} -d\n`,
-  ]);
+  assertEquals(
+    [idle.code, idle.stderr],
+    [1, `no cluster is running in ${bench.data}; start one: deno task cluster --config ${bench.config} -d\n`],
+  );
 });
 
 Deno.test("A start is refused when --data is a file, and when other machines can reach the addresses", async () => {

@@ -247,11 +247,10 @@ Deno.test("--check finds a mistyped key, a value out of range and a broken line 
   assertEquals(broken.code, CHANGE);
   const { ok, exit, replica, findings } = JSON.parse(broken.stdout);
   assertEquals([ok, exit, replica, findings.length], [false, CHANGE, "r1", 1]);
-  assertEquals([findings[0].level, findings[0].topic, findings[0].mend], [
-    "fail",
-    "config",
-    "correct that line",
-  ]);
+  assertEquals(
+    [findings[0].level, findings[0].topic, findings[0].mend],
+    ["fail", "config", "correct that line"],
+  );
 });
 
 Deno.test("--check finds peers with another secret, cluster, keyspace or id, and does not disturb a running replica", async () => {
@@ -353,10 +352,13 @@ Deno.test("--check only warns if commands have changed the cluster since the fil
   assertEquals((await cluster.client("keyspace", "create", "carts")).code, 0);
   await cluster.stop("r3");
   const result = await check(cluster, "r3");
-  assertEquals([result.code, troubles(result)], [0, [
-    "warn  config  the file differs from the agreed configuration (cluster test, replicas r1 r2 r3, keyspaces main carts) " +
-    `in: no keyspace carts; ${REPLACE_FILE}`,
-  ]]);
+  assertEquals(
+    [result.code, troubles(result)],
+    [0, [
+      "warn  config  the file differs from the agreed configuration (cluster test, replicas r1 r2 r3, keyspaces main carts) " +
+      `in: no keyspace carts; ${REPLACE_FILE}`,
+    ]],
+  );
   await cluster.start("r3");
   const { host, port } = cluster.places[0]!;
   const ready = async (): Promise<boolean> => {
@@ -384,10 +386,10 @@ Deno.test("--check and a start report a damaged configuration.json, in one line"
 Deno.test("--check excludes --rebuild, and --json needs --check", async () => {
   await using cluster = await LocalCluster.create({ replicas: 1 });
   const rebuild = await check(cluster, "r1", "--rebuild");
-  assertEquals([rebuild.code, rebuild.stderr], [
-    CHANGE,
-    "error: --check changes nothing, so it excludes --rebuild; remove one of them\n",
-  ]);
+  assertEquals(
+    [rebuild.code, rebuild.stderr],
+    [CHANGE, "error: --check changes nothing, so it excludes --rebuild; remove one of them\n"],
+  );
   const json = await runQuartet(["replica", "--config", cluster.config, "--id", "r9", "--json"]);
   assertEquals([json.code, json.stderr], [CHANGE, "error: --json needs --check or --local status\n"]);
 });

@@ -138,10 +138,10 @@ Deno.test("an address in use is reported once, with the fix, and nothing stays l
 Deno.test("--accept-loss refuses a keyspace that is not strong, before anything is created", async () => {
   await withGround(async ({ directory, run }) => {
     const { code, stderr } = await run("--id", "r1", "--accept-loss", "main");
-    assertEquals([code, stderr.split("\n")[0]], [
-      64,
-      "error: --accept-loss main: not a strong keyspace; the cluster has none",
-    ]);
+    assertEquals(
+      [code, stderr.split("\n")[0]],
+      [64, "error: --accept-loss main: not a strong keyspace; the cluster has none"],
+    );
     assertEquals([...Deno.readDirSync(directory)].filter(({ name }) => name === "data"), []);
   });
 });
@@ -225,10 +225,10 @@ Deno.test("flags and the cluster file are checked before anything is written", a
       'no replica "r9" in the file (known: r1), and none of these answers',
     );
     const missing = await runQuartet(["replica", "--config", join(directory, "nope.toml"), "--id", "r1"]);
-    assertEquals([missing.code, missing.stderr], [
-      64,
-      `error: ${join(directory, "nope.toml")}: no such file\n`,
-    ]);
+    assertEquals(
+      [missing.code, missing.stderr],
+      [64, `error: ${join(directory, "nope.toml")}: no such file\n`],
+    );
     assertEquals([...Deno.readDirSync(directory)].map(({ name }) => name), ["cluster.toml"]);
   });
 });

@@ -64,11 +64,11 @@ Deno.test({
     await using machine = await LoneMachine.make();
     const home = machine.folder("home");
     await machine.quartet(home, "client", "init", "--replicas", "1");
-    const cases = [["ENOLCK", "--id r1 --check", 64], ["ESTALE", "--id r1", 5], [
-      "ENOLCK",
-      "--local",
-      5,
-    ]] as const;
+    const cases = [
+      ["ENOLCK", "--id r1 --check", 64],
+      ["ESTALE", "--id r1", 5],
+      ["ENOLCK", "--local", 5],
+    ] as const;
     for (const [error, words, exit] of cases) {
       const command = [...withLocks(`error=${error}`), ...QUARTET, "replica", ...words.split(" ")];
       const { code, stdout, stderr } = await machine.run(home, ...command);

@@ -80,9 +80,10 @@ clusterTest("A replica that stops answers the requests in flight first", {
   const place = cluster.places[0]!;
   const connection = await Connection.open({ ...place, timeoutMs: 3000 });
   await cluster.pause("r2");
-  const put = connection.request({ op: "put", key: 1, value: "in flight", level: "ALL" }, {
-    timeoutMs: 5000,
-  });
+  const put = connection.request(
+    { op: "put", key: 1, value: "in flight", level: "ALL" },
+    { timeoutMs: 5000 },
+  );
   // A later request on the same connection was answered, so the put is in flight.
   assert((await connection.request({ op: "status" }, { timeoutMs: 3000 })).ok);
   Deno.kill(cluster.pid("r1"), "SIGTERM");
@@ -104,9 +105,10 @@ clusterTest("A second signal ends a replica at once, with exit code 130", {
 }, async (cluster) => {
   const connection = await Connection.open({ ...cluster.places[0]!, timeoutMs: 3000 });
   await cluster.pause("r2");
-  const put = connection.request({ op: "put", key: 1, value: "in flight", level: "ALL" }, {
-    timeoutMs: 60_000,
-  });
+  const put = connection.request(
+    { op: "put", key: 1, value: "in flight", level: "ALL" },
+    { timeoutMs: 60_000 },
+  );
   assert((await connection.request({ op: "status" }, { timeoutMs: 3000 })).ok);
   const pid = cluster.pid("r1");
   Deno.kill(pid, "SIGTERM");

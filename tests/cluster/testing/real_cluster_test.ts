@@ -65,11 +65,10 @@ Deno.test("Killed replicas stay down until heal, a wiped one is filled, and the 
     const held = await cluster.held("r1");
     assertEquals([held.get("a")?.value, held.get("b")?.value], ["1", "2"]);
     const { diskLosses, copies, faults } = await cluster.history();
-    assertEquals([diskLosses.length, copies, faults!.map(({ text }) => text)], [
-      1,
-      4,
-      ["killed", "loses its directory"],
-    ]);
+    assertEquals(
+      [diskLosses.length, copies, faults!.map(({ text }) => text)],
+      [1, 4, ["killed", "loses its directory"]],
+    );
     assert(diskLosses[0]!.atMs > faults![1]!.atMs, "a replica may acknowledge writes until it is dead");
     assertEquals((await cluster.verdict("quorum")).outcome, "ok");
   }

@@ -28,11 +28,10 @@ function grant(stage: MemberStage, { from = "r2", chosen = stage.chosen, roundsA
 
 Deno.test("H17: a replica votes only for a member of its cluster and branch that it has heard since its start", () => {
   const r1 = founder().learn(known(1));
-  assertEquals([r1.votes("r9"), r1.votes("r2", FOREIGN), r1.votes("r2", known(1, EDITED))], [
-    false,
-    false,
-    false,
-  ]);
+  assertEquals(
+    [r1.votes("r9"), r1.votes("r2", FOREIGN), r1.votes("r2", known(1, EDITED))],
+    [false, false, false],
+  );
   assertEquals([r1.restarted().votes(), r1.learn(known(2)).chosen.number], [false, 1]);
   assert(r1.hear("r2").votes());
 });
@@ -66,11 +65,10 @@ Deno.test("H17: a new directory votes unasked only while it is being added, and 
     const joined = known(1, table(), { former, step: "copy", ...more });
     return new MemberStage(table(), { joined }).hear("r2", LOST).hear("r3", LOST, { number }).shown.abstains;
   };
-  assertEquals([abstains(OTHERS, 1), abstains(OTHERS, 2), abstains(table("r1 r2"), 1)], [
-    undefined,
-    true,
-    true,
-  ]);
+  assertEquals(
+    [abstains(OTHERS, 1), abstains(OTHERS, 2), abstains(table("r1 r2"), 1)],
+    [undefined, true, true],
+  );
   assert(abstains(table(), 1, { content: OTHERS, step: "hand over" }));
 });
 
@@ -264,7 +262,7 @@ Deno.test("An orphan is taken back only by its own cluster, and by a replica wit
   const proposes = (identity: string, number: number): boolean =>
     founder().learn(known(1)).hear("r2", {}, { number })
       .hear("r9", {}, { identity, orphan: { id: "r9", address: "stage:9" } }).stored!.vote.promised !==
-      undefined;
+    undefined;
   assertEquals([proposes("other", 1), proposes("ours", 2), proposes("ours", 1)], [false, false, true]);
 });
 

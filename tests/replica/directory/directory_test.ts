@@ -41,10 +41,10 @@ Deno.test("H7: during a move, new members alone cannot confirm that a directory 
 
 Deno.test("H7: a directory tells its peers when the cluster has changed since its founding", () => {
   const r1 = founder();
-  assertEquals([r1.heartbeat().settled, r1.learn(known(1, WITH_CARTS)).heartbeat().settled], [
-    undefined,
-    true,
-  ]);
+  assertEquals(
+    [r1.heartbeat().settled, r1.learn(known(1, WITH_CARTS)).heartbeat().settled],
+    [undefined, true],
+  );
 });
 
 Deno.test("H7: a lost directory does not count while a peer has a newer configuration, and fetches its keyspaces too", () => {
@@ -80,11 +80,10 @@ for (const [name, said] of Object.entries({ "went back": WENT_BACK, "was superse
       assert(r1.hear("r2", said).status().recovering);
       r1.disk.sync(syncCount);
       if (syncCount < Infinity && JSON.stringify(lineageOn(r1)) === before) continue;
-      assertEquals([r1.restarted().hear("r2").state, r1.votes(), r1.shown.abstains], [
-        "filling",
-        false,
-        true,
-      ]);
+      assertEquals(
+        [r1.restarted().hear("r2").state, r1.votes(), r1.shown.abstains],
+        ["filling", false, true],
+      );
     }
   });
 }

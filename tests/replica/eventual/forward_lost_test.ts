@@ -83,10 +83,10 @@ Deno.test("A stopping replica refuses the forwarded writes that are on their way
 Deno.test("H15: a write is forwarded only after a heartbeat from its coordinator, and is otherwise coordinated locally", () => {
   for (const asked of ["r1", "r4"]) {
     for (
-      const request of [{ op: "put", key: 7, value: "after", level: "ONE" }, {
-        op: "delete",
-        key: 7,
-      }] as const
+      const request of [
+        { op: "put", key: 7, value: "after", level: "ONE" },
+        { op: "delete", key: 7 },
+      ] as const
     ) {
       const cluster = four();
       cutOff(cluster, "r2");

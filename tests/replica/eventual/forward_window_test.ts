@@ -4,11 +4,14 @@ import { ForwardWindow } from "../../../src/replica/core/forward_window.ts";
 
 Deno.test("A round is new once for each peer and each of its processes", () => {
   const window = new ForwardWindow({ roundsMax: 8 });
-  const firsts = [["r1", 1, 5], ["r1", 1, 5], ["r2", 1, 5], ["r1", 2, 5], ["r1", 1, 3], [
-    "r1",
-    1,
-    3,
-  ]] as const;
+  const firsts = [
+    ["r1", 1, 5],
+    ["r1", 1, 5],
+    ["r2", 1, 5],
+    ["r1", 2, 5],
+    ["r1", 1, 3],
+    ["r1", 1, 3],
+  ] as const;
   assertEquals(
     firsts.map(([peer, incarnation, round]) => window.isFirst(peer, { incarnation, round })),
     [true, false, true, true, true, false],

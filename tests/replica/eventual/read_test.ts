@@ -402,12 +402,12 @@ function freshness(stage: ReplicaStage, get: number): string {
 }
 
 Deno.test("H12: a get with a session waits for a fresh answer, but leaves half of its time to a blocking repair", () => {
-  const cases = [["background", undefined, 500, "r1,r2 stale"], ["background", [0], 0, "r1,r2"], [
-    "blocking",
-    undefined,
-    250,
-    "r1,r2 repaired=r1 stale",
-  ], ["blocking", [0], 0, "r1,r2 repaired=r1"]] as const;
+  const cases = [
+    ["background", undefined, 500, "r1,r2 stale"],
+    ["background", [0], 0, "r1,r2"],
+    ["blocking", undefined, 250, "r1,r2 repaired=r1 stale"],
+    ["blocking", [0], 0, "r1,r2 repaired=r1"],
+  ] as const;
   for (const [read_repair, covered, waitMs, ending] of cases) {
     const stage = ReplicaStage.whole({ main: { read_repair }, settings: { request_timeout_ms: 500 } });
     const get = getInSession(stage, "TWO");

@@ -36,11 +36,12 @@ function deliver(cluster: StagedCluster, { from, to, message }: Carried): void {
 }
 
 for (
-  const [seed, keys, isOld] of [[1, "text", false], [2, "text", true], [3, "byte", false], [
-    4,
-    "text",
-    false,
-  ]] as const
+  const [seed, keys, isOld] of [
+    [1, "text", false],
+    [2, "text", true],
+    [3, "byte", false],
+    [4, "text", false],
+  ] as const
 ) {
   const peer = isOld ? "a peer that ignores bytes_max" : "a peer";
   Deno.test(`A pass with ${peer} agrees only on equal copies, though pages are lost, repeated and reordered (${seed})`, () => {

@@ -87,12 +87,10 @@ Deno.test("A pass at half pace rests after each page for as long as the page too
     while (!half.mayMove(ms)) ms++;
     return ms - movedMs;
   };
-  assertEquals([restAfter(100, 0), restAfter(200, 30), restAfter(5000, 400), restAfter(9000, 7000)], [
-    0,
-    30,
-    400,
-    1000,
-  ]);
+  assertEquals(
+    [restAfter(100, 0), restAfter(200, 30), restAfter(5000, 400), restAfter(9000, 7000)],
+    [0, 30, 400, 1000],
+  );
 });
 
 Deno.test("A pass at half pace counts the time on the wire as rest", () => {

@@ -137,10 +137,10 @@ Deno.test("H12: after a dropped hint a replica is not fresh until it has had pas
   cluster.tick(8000);
   const told = cluster.stage("r1").status().peers.find(({ id }) => id === "r2")!.complete_told;
   assert((told ?? 0) > stampOf(STAGE_WALL_MS), "r2 does not know yet whether it has the write");
-  assertEquals([alone(cluster, "r2", 7, session), ask(cluster, "r2", 7, session)], [
-    "waiting",
-    "value x answered=r1,r2",
-  ]);
+  assertEquals(
+    [alone(cluster, "r2", 7, session), ask(cluster, "r2", 7, session)],
+    ["waiting", "value x answered=r1,r2"],
+  );
   cluster.isCarried = (carried) => !(isPass(carried) && (carried.from === "r4" || carried.to === "r4"));
   cluster.tick(8000);
   assertEquals(cluster.values(7)[1], "r2=x");
@@ -166,10 +166,10 @@ Deno.test("H12: without anti-entropy a replica is never fresh again after a miss
   cluster.isCarried = (carried) => !isWriteTo("r2")(carried);
   const session = put(cluster, "r1", 7, "x");
   cluster.tick(20_000);
-  assertEquals([alone(cluster, "r2", 7, session), ask(cluster, "r2", 7, session)], [
-    "waiting",
-    "value x answered=r1,r2",
-  ]);
+  assertEquals(
+    [alone(cluster, "r2", 7, session), ask(cluster, "r2", 7, session)],
+    ["waiting", "value x answered=r1,r2"],
+  );
 });
 
 Deno.test("H12: a wiped replica ignores reports for its earlier directory", () => {

@@ -88,8 +88,9 @@ Deno.test("H37: a leader that has slept does not answer from its old state", asy
   await cluster.advance(3000);
   await cluster.put("k", "new", { through: leader === "r1" ? "r2" : "r1" });
   await cluster.advance(1000);
-  const { outcome } = await cluster.ask({ ...GET, keyspace: "main", level: "LINEARIZABLE" }, {
-    through: leader,
-  });
+  const { outcome } = await cluster.ask(
+    { ...GET, keyspace: "main", level: "LINEARIZABLE" },
+    { through: leader },
+  );
   assertEquals(outcome, "fail");
 });

@@ -107,11 +107,10 @@ Deno.test("H17: any majority before a change and any after it overlap, whichever
 
 Deno.test("H29: a member that was replaced in its directory keeps its new name until the directory changes", () => {
   const later = memberName("r2.8575b7b4", 17);
-  assertEquals([later, replacementCountOf(later, "r2.8575b7b4"), replacementCountOf(later, "r2.8575b7b5")], [
-    "r2.8575b7b40011",
-    17,
-    undefined,
-  ]);
+  assertEquals(
+    [later, replacementCountOf(later, "r2.8575b7b4"), replacementCountOf(later, "r2.8575b7b5")],
+    ["r2.8575b7b40011", 17, undefined],
+  );
   const members: Membership = { voters: ["r1.a"], learners: ["r2.8575b7b40002", later] };
   const wantedIn = (directory: string): unknown => {
     const directories = new Map([["r1", "r1.a"], ["r2", directory]]);

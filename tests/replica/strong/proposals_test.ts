@@ -99,9 +99,8 @@ Deno.test("H19: a leader that loses its proposals and leads again applies each o
   until(() => leads("r1") || cluster.stage("r1").outcome(asked[0]!) !== "waiting");
   cluster.tick(2000);
   const values = ["a", "b", "c", "d"].map((key) => cluster.values(key)[0]);
-  assertEquals([leads("r1"), asked.map((id) => cluster.stage("r1").outcome(id).split(" ")[0]), values], [
-    true,
-    ["value", "value", "value", "value"],
-    ["r1=1", "r1=1", "r1=1", "r1=1"],
-  ]);
+  assertEquals(
+    [leads("r1"), asked.map((id) => cluster.stage("r1").outcome(id).split(" ")[0]), values],
+    [true, ["value", "value", "value", "value"], ["r1=1", "r1=1", "r1=1", "r1=1"]],
+  );
 });

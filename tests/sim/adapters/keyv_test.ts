@@ -48,10 +48,11 @@ testWithClients(
       await users.set("1", "3");
       users.namespace = "users";
       await users.set("a::b", "4");
-      assertEquals(await Array.fromAsync(open(client).iterator()), [["::1", "2"], ["home", "2"], [
-        "users::2",
-        "2",
-      ]]);
+      assertEquals(await Array.fromAsync(open(client).iterator()), [
+        ["::1", "2"],
+        ["home", "2"],
+        ["users::2", "2"],
+      ]);
       assertEquals(await plain.get("users::2"), "2");
       assertEquals(await client.getJson("keyv//users::2"), 2, "0.5.0 can parse the value");
       assertEquals(await keysOf(users), ["a::b"]);
@@ -137,11 +138,10 @@ testWithClients(
     const entries = [...keys, "a"].map((key) => ({ key, value: "v" }));
     assertEquals([await store.setMany(entries), errors.splice(0).length], [[true, false, true], 1]);
     assertEquals(await store.get("a"), "v");
-    assertEquals([await store.deleteMany(keys), await store.get("a"), errors.length], [
-      [true, false],
-      undefined,
-      1,
-    ]);
+    assertEquals(
+      [await store.deleteMany(keys), await store.get("a"), errors.length],
+      [[true, false], undefined, 1],
+    );
   },
 );
 

@@ -209,9 +209,11 @@ Deno.test("H36: each live holder that may lack a key is asked for it, unless ano
   for (const [at, [former, next, silent, asked]] of cases.entries()) {
     const r3 = MemberStage.founder(former, { id: "r3", isFromEnvironment: true }).withKey();
     r3.learn(known(1, next, { former, step: "copy", joint: true }), "r1");
-    r3.learn(known(2, next, { former, step: "hand over", settled: 1 }), "r1").hear("r1 r2", {}, {
-      drained: true,
-    });
+    r3.learn(known(2, next, { former, step: "hand over", settled: 1 }), "r1").hear(
+      "r1 r2",
+      {},
+      { drained: true },
+    );
     for (const id of silent) {
       r3.takeAll();
       r3.lose(id);

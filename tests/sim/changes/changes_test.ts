@@ -155,12 +155,10 @@ const ALONE = { replicas: 1, spares: 2 };
 const GROWTH = [{ members: ["r1", "r2", "r3"] }];
 
 Deno.test("A wiped first replica founds no second cluster", async () => {
-  const fault = [{ kind: "move", change: 1, at_ms: 5000 }, {
-    kind: "wipe",
-    replicas: ["r1"],
-    at_ms: 10_010,
-    for_ms: 180,
-  }];
+  const fault = [
+    { kind: "move", change: 1, at_ms: 5000 },
+    { kind: "wipe", replicas: ["r1"], at_ms: 10_010, for_ms: 180 },
+  ];
   assertEquals(await violationsIn(ALONE, { mode: "strong" }, GROWTH, fault), []);
 });
 
@@ -195,9 +193,10 @@ Deno.test("A change happens although its proposer has died as the only one that 
   };
   await using cluster = await SimCluster.start({ replicas: 3, onTrace });
   const { number, content } = await configOf(cluster);
-  await cluster.request({ op: "configure", number, content: withKeyspace("other", {})(content) }, {
-    through: "r1",
-  });
+  await cluster.request(
+    { op: "configure", number, content: withKeyspace("other", {})(content) },
+    { through: "r1" },
+  );
   await cluster.until(async () => (await configOf(cluster, "r2")).running === 1);
 });
 

@@ -146,9 +146,10 @@ Deno.test("H26: a keyspace cannot be dropped while former replicas hand over its
   const problem = problemOf(handingOver(moving.value), table("r4 r5 r6"));
   assert(problem?.startsWith('the former replicas of keyspace "carts" are still handing it over'), problem);
   // The keys of the other keyspace move, but not those of this one.
-  const joining = afterChange({ content: table("r1 r2 r3", STRONG) }, {
-    content: table("r1 r2 r3 r4", STRONG),
-  });
+  const joining = afterChange(
+    { content: table("r1 r2 r3", STRONG) },
+    { content: table("r1 r2 r3 r4", STRONG) },
+  );
   assert(joining.ok);
   assertEquals(problemOf(handingOver(joining.value), table("r1 r2 r3 r4")), undefined);
 });
@@ -179,9 +180,10 @@ Deno.test("A wiped replica whose file has a keyspace from before its purge takes
 });
 
 Deno.test("A member without data of a dropped keyspace can leave", () => {
-  const dropped = afterChange({ content: table("r1 r2 r3 r4", { ...STRONG, replication: 1 }) }, {
-    content: table("r1 r2 r3 r4"),
-  });
+  const dropped = afterChange(
+    { content: table("r1 r2 r3 r4", { ...STRONG, replication: 1 }) },
+    { content: table("r1 r2 r3 r4") },
+  );
   assert(dropped.ok);
   const fewer = afterChange(dropped.value, { content: table("r1 r3 r4") });
   assert(fewer.ok);

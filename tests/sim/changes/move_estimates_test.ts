@@ -59,10 +59,10 @@ for (const [from, to, copying] of [[4, 5, ["r5"]], [5, 4, ["r1", "r2", "r3", "r4
       assertNear(keys, copied_keys, `keys of ${replica}`);
       assertNear(bytes, copied_bytes, `bytes of ${replica}`);
       const stage = after.stage(replica);
-      assertEquals([stage.counter("copied_keys"), stage.counter("copied_bytes")], [
-        copied_keys,
-        copied_bytes,
-      ]);
+      assertEquals(
+        [stage.counter("copied_keys"), stage.counter("copied_bytes")],
+        [copied_keys, copied_bytes],
+      );
     }
   });
 }

@@ -40,14 +40,17 @@ function stored(cluster: StagedCluster, id: string): string[] {
 }
 
 const CHANGES: readonly [string, StageOptions, StageOptions][] = [
-  ["a ring of four gets a fifth replica", { memberCount: 4, main: { ...RING, replication: 3 } }, {
-    memberCount: 5,
-    main: { ...RING, replication: 3 },
-  }],
+  [
+    "a ring of four gets a fifth replica",
+    { memberCount: 4, main: { ...RING, replication: 3 } },
+    { memberCount: 5, main: { ...RING, replication: 3 } },
+  ],
   ["a ring gets a third copy", { main: { ...RING, replication: 2 } }, { main: { ...RING, replication: 3 } }],
-  ["a ring becomes a list", { main: { ...RING, replication: 2 } }, {
-    main: { keys: "text", partitioner: "all", replication: 3 },
-  }],
+  [
+    "a ring becomes a list",
+    { main: { ...RING, replication: 2 } },
+    { main: { keys: "text", partitioner: "all", replication: 3 } },
+  ],
 ];
 
 for (const [name, from, to] of CHANGES) {
@@ -114,18 +117,20 @@ for (const [from, to] of [["all", "consistent-hash"], ["consistent-hash", "all"]
       }
     };
     putAll(before, "a");
-    const copying = new StagedCluster({ ...main(to), moving: { from: main(from), step: "copy" } }, {
-      before,
-    });
+    const copying = new StagedCluster(
+      { ...main(to), moving: { from: main(from), step: "copy" } },
+      { before },
+    );
     copying.tick(10_000);
     const target = keyspacesOf(configOf(main(to))).get("main")!;
     const lacking = BYTES.filter((key) =>
       target.replicasOfPlace(key).some((id) => copying.stage(id).values(key).join() !== "a")
     );
     assertEquals(lacking, []);
-    const handingOver = new StagedCluster({ ...main(to), moving: { from: main(from), step: "hand over" } }, {
-      before: copying,
-    });
+    const handingOver = new StagedCluster(
+      { ...main(to), moving: { from: main(from), step: "hand over" } },
+      { before: copying },
+    );
     handingOver.tick(500);
     putAll(handingOver, "b");
     handingOver.tick(8000);

@@ -24,11 +24,13 @@ function asked(changes: Partial<Asked> = {}): Asked {
 Deno.test("A get of siblings is recorded with all of them, and a deletion as null", () => {
   const siblings = [{ stamp: 5, origin: "r2.b", wall_ms: 1, value: "x" }, { ...RECEIPT.version! }];
   const operation = recordOperation(asked(), ok({ kind: "value", value: "x", siblings, receipt: RECEIPT }));
-  assertEquals([operation.value, operation.version, operation.siblings], [
-    "x",
-    { stamp: 7, origin: "r1.a" },
-    [{ stamp: 7, origin: "r1.a", value: null }, { stamp: 5, origin: "r2.b", value: "x" }],
-  ]);
+  assertEquals(
+    [operation.value, operation.version, operation.siblings],
+    ["x", { stamp: 7, origin: "r1.a" }, [
+      { stamp: 7, origin: "r1.a", value: null },
+      { stamp: 5, origin: "r2.b", value: "x" },
+    ]],
+  );
   const alone = recordOperation(asked(), ok({ kind: "value", value: "x", receipt: RECEIPT }));
   assertEquals(alone.siblings, undefined);
 });

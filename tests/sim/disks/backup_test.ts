@@ -104,16 +104,15 @@ Deno.test("A replica keeps few snapshots, and only while they are read", async (
   };
   for (let count = 0; count < SCAN_SNAPSHOTS_MAX; count++) assertEquals(await scan(`s${count}`), "old");
   await ledger.put("b", "new");
-  assertEquals([await scan("one more"), await scan("s0", "a"), await scan("s0", "a")], [
-    "overloaded",
-    "old",
-    "compacted",
-  ]);
+  assertEquals(
+    [await scan("one more"), await scan("s0", "a"), await scan("s0", "a")],
+    ["overloaded", "old", "compacted"],
+  );
   await cluster.advance(SCAN_SNAPSHOT_IDLE_MS + 500);
-  assertEquals([await scan("s1", "a"), await scan("s1", undefined, "main")], [
-    "compacted",
-    "malformed_request",
-  ]);
+  assertEquals(
+    [await scan("s1", "a"), await scan("s1", undefined, "main")],
+    ["compacted", "malformed_request"],
+  );
 });
 
 Deno.test("Pages of two snapshots, or of none, are never taken for one state", async () => {
@@ -198,11 +197,10 @@ Deno.test("A written value wins over one from a clock that is ahead, and keeps i
   ]);
   cluster.heal();
   const [found, ...others] = (await copyOf(job, { keyspace: MAIN! })).entries;
-  assertEquals([counts, found!.values[0]!.value, others], [
-    { written: 1, deleted: 0, expired: 1 },
-    "restored",
-    [],
-  ]);
+  assertEquals(
+    [counts, found!.values[0]!.value, others],
+    [{ written: 1, deleted: 0, expired: 1 }, "restored", []],
+  );
   assert(Math.abs(found!.values[0]!.expires_ms! - future) < 10_000);
 });
 

@@ -32,11 +32,14 @@ Deno.test("A get right after a start with a wrong clock deletes no value that ha
   cluster.tick(1000);
   r1.skewMs = 0;
   cluster.tick(5000);
-  assertEquals([r1.outcome(get).split(" ")[0], cluster.values(7)], ["value", [
-    "r1=kept",
-    "r2=kept",
-    "r3=kept",
-  ]]);
+  assertEquals(
+    [r1.outcome(get).split(" ")[0], cluster.values(7)],
+    ["value", [
+      "r1=kept",
+      "r2=kept",
+      "r3=kept",
+    ]],
+  );
 });
 
 Deno.test("A value lives for its ttl although the last clock that was heard was behind", () => {

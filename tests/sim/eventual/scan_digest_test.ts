@@ -44,14 +44,10 @@ for (const replicas of [3, 5]) {
       const found = [];
       for await (
         const page of scanPages((last) =>
-          cluster.request({
-            op: "scan",
-            level,
-            limit,
-            keys_only,
-            reverse,
-            [reverse ? "before" : "after"]: last,
-          }, { through })
+          cluster.request(
+            { op: "scan", level, limit, keys_only, reverse, [reverse ? "before" : "after"]: last },
+            { through },
+          )
         )
       ) {
         assert(page.ok);

@@ -61,9 +61,10 @@ class Play {
       const { name, keyspace, ttlMs } = key;
       const through = this.random.pick(IDS);
       const ttl = ttlMs === undefined ? {} : { ttl_ms: ttlMs };
-      const result = await this.cluster.request({ op: "put", keyspace, key: name, value: "x", ...ttl }, {
-        through,
-      });
+      const result = await this.cluster.request(
+        { op: "put", keyspace, key: name, value: "x", ...ttl },
+        { through },
+      );
       key.isAcked = result.ok;
       if (ttlMs !== undefined) key.expiresMs = this.cluster.nowMs + ttlMs;
       await this.cluster.advance(this.random.below(300));
@@ -83,9 +84,10 @@ class Play {
       const key = random.pick(near.length > 0 && random.chance(800) ? near : this.keys);
       const { name, keyspace } = key;
       const level = keyspace === "ledger" ? "LINEARIZABLE" : random.pick(["ONE", "QUORUM"] as const);
-      const result = await cluster.request({ op: "get", keyspace, key: name, level, session }, {
-        through: random.pick(IDS),
-      });
+      const result = await cluster.request(
+        { op: "get", keyspace, key: name, level, session },
+        { through: random.pick(IDS) },
+      );
       if (result.ok && result.value.kind === "value") {
         session = result.value.receipt.session!;
         seen.add(key);

@@ -178,10 +178,10 @@ Deno.test("A watch tells deleted keys from expired ones, and return ends it whil
     await cluster.advance(200);
     await kv.delete("gone");
     const changes = [(await watch.next()).value!, (await watch.next()).value!];
-    assertEquals(changes.map(({ key, removed }) => [key, removed]), [["gone", "deleted"], [
-      "old",
-      "expired",
-    ]]);
+    assertEquals(changes.map(({ key, removed }) => [key, removed]), [
+      ["gone", "deleted"],
+      ["old", "expired"],
+    ]);
     const [waiting, beginMs] = [watch.next(), cluster.nowMs];
     await watch.return();
     assertEquals([(await waiting).done, cluster.nowMs - beginMs], [true, 0]);

@@ -76,11 +76,10 @@ const STRONG_PROGRAMS: Record<string, Program> = {
     await kv.update("n", () => null);
   },
   "reservation": async (kv, cluster) => {
-    const then = [{ op: "put", key: "seat", value: "ann", ...TTL }, {
-      op: "increment",
-      key: "n",
-      by: 1,
-    }] as const;
+    const then = [
+      { op: "put", key: "seat", value: "ann", ...TTL },
+      { op: "increment", key: "n", by: 1 },
+    ] as const;
     for (let round = 0; round < 2; round++) {
       await kv.transaction({ if: [{ key: "seat", absent: true }], then });
       await kv.count();

@@ -73,13 +73,17 @@ Deno.test("A replica rests while a watch waits, and still answers it when its wa
   const { run: { world, replicas: [replica] } } = await idleCluster(1);
   const answers: { next: string; atMs: number }[] = [];
   const watch = (id: number, after?: string): void =>
-    void replica!.request(id, { op: "watch", after, wait_ms: 4010 }, {
-      onReply(result): void {
-        assert(result.ok && result.value.kind === "changes");
-        answers.push({ next: result.value.changes.next, atMs: world.queue.nowMs });
+    void replica!.request(
+      id,
+      { op: "watch", after, wait_ms: 4010 },
+      {
+        onReply(result): void {
+          assert(result.ok && result.value.kind === "changes");
+          answers.push({ next: result.value.changes.next, atMs: world.queue.nowMs });
+        },
+        onLost(): void {},
       },
-      onLost(): void {},
-    });
+    );
   watch(1);
   await world.runUntil(6000);
   watch(2, answers[0]!.next);

@@ -86,9 +86,10 @@ Deno.test("A request that waits for a slow disk ends at the request timeout", as
   await cluster.put(1, "first", { level: "ALL" });
   cluster.fault({ kind: "slow_disk", replicas: ["r3"], firstMs: 5000, lastMs: 5000, forMs: 60_000 });
   const beganMs = cluster.nowMs;
-  const { code } = await cluster.ask({ op: "put", keyspace: "main", key: 1, value: "v", level: "ALL" }, {
-    through: "r1",
-  });
+  const { code } = await cluster.ask(
+    { op: "put", keyspace: "main", key: 1, value: "v", level: "ALL" },
+    { through: "r1" },
+  );
   const lateMs = cluster.nowMs - beganMs - REQUEST_TIMEOUT_MS;
   assert(code === "timeout" && lateMs >= 0 && lateMs <= MOMENT_MS, `${code}, ${lateMs} ms late`);
 });

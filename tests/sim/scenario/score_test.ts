@@ -94,12 +94,10 @@ Deno.test("A score lists its missed goals, and requests without a majority as un
     `${messageCount(score)} messages; the goal is at most 10`,
     `${score.putMs} ms for the median put through the leader; the goal is at most 0.1`,
   ]);
-  const fault = [{ kind: "partition", at_ms: 3000, replicas: ["r1"], peers: ["r2", "r3"] }, {
-    kind: "partition",
-    at_ms: 3000,
-    replicas: ["r2"],
-    peers: ["r3"],
-  }];
+  const fault = [
+    { kind: "partition", at_ms: 3000, replicas: ["r1"], peers: ["r2", "r3"] },
+    { kind: "partition", at_ms: 3000, replicas: ["r2"], peers: ["r3"] },
+  ];
   const { requests, failed, unanswered, leaderlessMs, dials } = await scoreScenario(scenario({ fault }));
   assert(unanswered > 2 && failed + unanswered > requests / 4, `${failed} and ${unanswered} of ${requests}`);
   assert(leaderlessMs > 4500, String(leaderlessMs));

@@ -49,11 +49,14 @@ Deno.test("Steps and loads take their level from the keyspace", () => {
 });
 
 Deno.test("A default level follows the changes, and a named level survives in a document", () => {
-  const scenario = scenarioOf({}, {
-    change: [{ keyspace: { main: { default_level: "ONE" }, later: STRONG } }],
-    fault: [{ kind: "move", at_ms: 2000, change: 1 }],
-    step: [PUT, GET, { ...PUT, keyspace: "later" }, { ...GET, level: "QUORUM" }],
-  });
+  const scenario = scenarioOf(
+    {},
+    {
+      change: [{ keyspace: { main: { default_level: "ONE" }, later: STRONG } }],
+      fault: [{ kind: "move", at_ms: 2000, change: 1 }],
+      step: [PUT, GET, { ...PUT, keyspace: "later" }, { ...GET, level: "QUORUM" }],
+    },
+  );
   assertEquals(scenario.steps.map(({ level }) => level), ["QUORUM", "ONE", "LINEARIZABLE", "QUORUM"]);
   assertEquals(parseScenario(scenarioDocument(scenario)), { ok: true, value: scenario });
 });
@@ -91,17 +94,24 @@ Deno.test("An outage proves nothing, and fails only a long run", async () => {
 });
 
 Deno.test("Steps and faults that never act get warnings, and the run passes", async () => {
-  const { findings, warnings } = await run({}, {
-    step: [PUT, { ...PUT, key: 300 }, { ...PUT, key: 301 }, GET, { ...GET, at_ms: 3600 }, {
-      ...GET,
-      at_ms: 50_000,
-    }],
-    fault: [{ kind: "pause", at_ms: 3000, replicas: ["r1"] }, {
-      kind: "kill",
-      at_ms: 5000,
-      replicas: ["r1"],
-    }],
-  }, 1);
+  const { findings, warnings } = await run(
+    {},
+    {
+      step: [
+        PUT,
+        { ...PUT, key: 300 },
+        { ...PUT, key: 301 },
+        GET,
+        { ...GET, at_ms: 3600 },
+        { ...GET, at_ms: 50_000 },
+      ],
+      fault: [
+        { kind: "pause", at_ms: 3000, replicas: ["r1"] },
+        { kind: "kill", at_ms: 5000, replicas: ["r1"] },
+      ],
+    },
+    1,
+  );
   assertEquals(findings, []);
   assertEquals(warnings, [
     "the put of client 1 at 1500 ms was invalid: key 300 is out of range; allowed: 0 to 255 (and 1 more like it)",
@@ -123,10 +133,14 @@ Deno.test("A stale get at ONE is no violation in any kind of keyspace", async ()
 });
 
 Deno.test("A value may expire early if most clocks are wrong", async () => {
-  const { findings, histories } = await run({}, {
-    fault: [{ kind: "clock", at_ms: 2000, replicas: ["r1"], skew_ms: 3_600_000 }],
-    step: [{ ...PUT, ttl_ms: 600_000 }, GET],
-  }, 1);
+  const { findings, histories } = await run(
+    {},
+    {
+      fault: [{ kind: "clock", at_ms: 2000, replicas: ["r1"], skew_ms: 3_600_000 }],
+      step: [{ ...PUT, ttl_ms: 600_000 }, GET],
+    },
+    1,
+  );
   assertEquals(histories.get("main")!.operations.at(-1)!.value, undefined);
   assertEquals(findings, []);
 });

@@ -32,9 +32,10 @@ Deno.test("A replica that is cut off denies the article of a comment only where 
     const writer = await sessionAfter({ op: "put", ...article, value: "x", session: "" });
     await sessionAfter({ op: "put", ...comment, value: "x", session: writer });
     const session = await sessionAfter({ op: "get", ...comment, session: "" });
-    const result = await cluster.request({ op: "get", ...article, level: each.level, session }, {
-      through: far,
-    });
+    const result = await cluster.request(
+      { op: "get", ...article, level: each.level, session },
+      { through: far },
+    );
     const isDenied = !result.ok && result.failure.code === "not_found" && !result.failure.maybe_stale;
     assertEquals(isDenied, !each.isSafe, JSON.stringify(each));
   }

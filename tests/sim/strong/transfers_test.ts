@@ -36,9 +36,10 @@ Deno.test("The largest transactions and their results fit into the smallest segm
       (_, at) => ({ op: "put", key: `s${at}`, value: "" }) as const,
     );
     const through = `r${1 + i % 3}`;
-    const result = await cluster.request({ op: "txn", if: [], then: [put, ...gets, ...small], else: [] }, {
-      through,
-    });
+    const result = await cluster.request(
+      { op: "txn", if: [], then: [put, ...gets, ...small], else: [] },
+      { through },
+    );
     if (result.ok) continue;
     assertEquals(result.failure.code, "too_large");
     refusedCount++;

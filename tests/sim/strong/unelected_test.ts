@@ -216,11 +216,14 @@ function withhold(changing: ChangingCluster, id: string, kinds: readonly string[
 }
 
 for (
-  const [has, kinds] of [["only a vote", ["append", "snapshot"]], ["no member", [
-    "append",
-    "snapshot",
-    "request_vote",
-  ]]] as const
+  const [has, kinds] of [
+    ["only a vote", ["append", "snapshot"]],
+    ["no member", [
+      "append",
+      "snapshot",
+      "request_vote",
+    ]],
+  ] as const
 ) {
   Deno.test(`H32: an old copy with ${has} gets no vote, though it has deleted an earlier log of the keyspace`, () => {
     const changing = new ChangingCluster(table("r1 r2 r3", LOCKS));

@@ -125,12 +125,15 @@ for (const mode of ["strong", "eventual"]) {
 }
 
 for (
-  const [mode, expected] of [["strong", ["bcd", "bcd", "d", ""]], ["eventual", [
-    "abcd",
-    "abcd",
-    "abcd",
-    "",
-  ]]] as const
+  const [mode, expected] of [
+    ["strong", ["bcd", "bcd", "d", ""]],
+    ["eventual", [
+      "abcd",
+      "abcd",
+      "abcd",
+      "",
+    ]],
+  ] as const
 ) {
   Deno.test(`A cursor advances with each revision only in a strong keyspace: ${mode}`, async () => {
     await using world = await start(mode);

@@ -32,24 +32,34 @@ const operation = fc.oneof(
 const operations = fc.array(operation, { maxLength: 3 });
 
 const command: fc.Arbitrary<Command> = fc.oneof(
-  fc.record({
-    op: fc.constant("txn" as const),
-    if: fc.array(condition, { maxLength: 3 }),
-    then: operations,
-    else: operations,
-    room: count,
-    stamp,
-    once: fc.record({ client: name, sequence: count, acked_below: count }),
-  }, { requiredKeys: ["op", "if", "then", "else", "room", "stamp"] }),
+  fc.record(
+    {
+      op: fc.constant("txn" as const),
+      if: fc.array(condition, { maxLength: 3 }),
+      then: operations,
+      else: operations,
+      room: count,
+      stamp,
+      once: fc.record({ client: name, sequence: count, acked_below: count }),
+    },
+    { requiredKeys: ["op", "if", "then", "else", "room", "stamp"] },
+  ),
   fc.record({ op: fc.constant("register" as const), client: name }),
-  fc.record({
-    op: fc.constant("write" as const),
-    key,
-    stamp,
-    value: text,
-    expect: fc.oneof(fc.record({ value: text }), fc.record({ version: count }), fc.record({ absent: flag })),
-    once: fc.record({ client: name, sequence: count, acked_below: count }),
-  }, { requiredKeys: ["op", "key", "stamp"] }),
+  fc.record(
+    {
+      op: fc.constant("write" as const),
+      key,
+      stamp,
+      value: text,
+      expect: fc.oneof(
+        fc.record({ value: text }),
+        fc.record({ version: count }),
+        fc.record({ absent: flag }),
+      ),
+      once: fc.record({ client: name, sequence: count, acked_below: count }),
+    },
+    { requiredKeys: ["op", "key", "stamp"] },
+  ),
 );
 const outcome: fc.Arbitrary<CommandResult> = fc.oneof(
   fc.record({ kind: fc.constant("written" as const), stamp, origin, isNew: fc.boolean() }),
@@ -66,84 +76,97 @@ const client = fc.oneof(
 );
 
 const body: fc.Arbitrary<GroupBody> = fc.oneof(
-  fc.record({
-    kind: fc.constant("append" as const),
-    term: count,
-    previous_index: count,
-    previous_term: count,
-    entries: fc.array(
-      fc.oneof(
-        fc.record({ term: count, command }),
-        fc.record({ term: count, leader: origin }),
-        fc.record({ term: count, membership }),
+  fc.record(
+    {
+      kind: fc.constant("append" as const),
+      term: count,
+      previous_index: count,
+      previous_term: count,
+      entries: fc.array(
+        fc.oneof(
+          fc.record({ term: count, command }),
+          fc.record({ term: count, leader: origin }),
+          fc.record({ term: count, membership }),
+        ),
+        { maxLength: 3 },
       ),
-      { maxLength: 3 },
-    ),
-    commit: count,
-    round: count,
-    known: flag,
-    notice: flag,
-  }, { requiredKeys: ["kind", "term", "previous_index", "previous_term", "entries", "commit", "round"] }),
-  fc.record({
-    kind: fc.constant("appended" as const),
-    term: count,
-    match: count,
-    round: count,
-    rejected: fc.record({ index: count, next: count }),
-    watched: flag,
-  }, { requiredKeys: ["kind", "term", "match", "round"] }),
-  fc.record({
-    kind: fc.constant("request_vote" as const),
-    term: count,
-    last_index: count,
-    last_term: count,
-    pre: flag,
-    transfer: flag,
-  }, { requiredKeys: ["kind", "term", "last_index", "last_term"] }),
-  fc.record({ kind: fc.constant("vote" as const), term: count, granted: fc.boolean(), pre: flag }, {
-    requiredKeys: ["kind", "term", "granted"],
-  }),
+      commit: count,
+      round: count,
+      known: flag,
+      notice: flag,
+    },
+    { requiredKeys: ["kind", "term", "previous_index", "previous_term", "entries", "commit", "round"] },
+  ),
+  fc.record(
+    {
+      kind: fc.constant("appended" as const),
+      term: count,
+      match: count,
+      round: count,
+      rejected: fc.record({ index: count, next: count }),
+      watched: flag,
+    },
+    { requiredKeys: ["kind", "term", "match", "round"] },
+  ),
+  fc.record(
+    {
+      kind: fc.constant("request_vote" as const),
+      term: count,
+      last_index: count,
+      last_term: count,
+      pre: flag,
+      transfer: flag,
+    },
+    { requiredKeys: ["kind", "term", "last_index", "last_term"] },
+  ),
+  fc.record(
+    { kind: fc.constant("vote" as const), term: count, granted: fc.boolean(), pre: flag },
+    { requiredKeys: ["kind", "term", "granted"] },
+  ),
   fc.record({ kind: fc.constant("timeout_now" as const), term: count }),
   fc.record({ kind: fc.constantFrom("found" as const, "free" as const, "snapshot_wanted" as const) }),
-  fc.record({
-    kind: fc.constant("snapshot" as const),
-    term: count,
-    id: count,
-    part: count,
-    values: fc.array(fc.tuple(key, text, stamp, origin), { maxLength: 3 }),
-    clients: fc.array(client, { maxLength: 3 }),
-    applied: fc.record({
-      index: count,
+  fc.record(
+    {
+      kind: fc.constant("snapshot" as const),
       term: count,
-      membership,
-      leader: fc.oneof(fc.constant(""), origin),
-      stamp: fc.oneof(fc.constant(0), stamp),
-    }),
-    kept_from: count,
-    last: flag,
-  }, { requiredKeys: ["kind", "term", "id", "part", "values", "clients", "applied"] }),
-  fc.record({
-    kind: fc.constant("snapshot_taken" as const),
-    id: count,
-    part: count,
-    index: count,
-    needless: flag,
-  }, { requiredKeys: ["kind", "id", "part"] }),
+      id: count,
+      part: count,
+      values: fc.array(fc.tuple(key, text, stamp, origin), { maxLength: 3 }),
+      clients: fc.array(client, { maxLength: 3 }),
+      applied: fc.record({
+        index: count,
+        term: count,
+        membership,
+        leader: fc.oneof(fc.constant(""), origin),
+        stamp: fc.oneof(fc.constant(0), stamp),
+      }),
+      kept_from: count,
+      last: flag,
+    },
+    { requiredKeys: ["kind", "term", "id", "part", "values", "clients", "applied"] },
+  ),
+  fc.record(
+    { kind: fc.constant("snapshot_taken" as const), id: count, part: count, index: count, needless: flag },
+    { requiredKeys: ["kind", "id", "part"] },
+  ),
 );
 
-const message: fc.Arbitrary<GroupMessage> = fc.record({
-  type: fc.constant("group" as const),
-  keyspace: name,
-  group: fc.oneof(fc.constant(""), origin),
-  generation: fc.integer({ min: 1 }),
-  from: origin,
-  to: members,
-  body,
-  copy: fc.record({ index: count, hash: count }),
-  damaged: flag,
-  room: fc.nat(),
-  needed_after: count,
-}, { requiredKeys: ["type", "keyspace", "group", "from", "to", "body"], noNullPrototype: true });
+const message: fc.Arbitrary<GroupMessage> = fc.record(
+  {
+    type: fc.constant("group" as const),
+    keyspace: name,
+    group: fc.oneof(fc.constant(""), origin),
+    generation: fc.integer({ min: 1 }),
+    from: origin,
+    to: members,
+    body,
+    copy: fc.record({ index: count, hash: count }),
+    damaged: flag,
+    room: fc.nat(),
+    needed_after: count,
+  },
+  { requiredKeys: ["type", "keyspace", "group", "from", "to", "body"], noNullPrototype: true },
+);
 
 /** A copy with the prototypes of parsed JSON. */
 function plain<T>(value: T): T {

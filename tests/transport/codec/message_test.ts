@@ -22,48 +22,57 @@ const origin = fc.stringMatching(/^r[0-9]\.[0-9a-f]{8}$/);
 const stamp = fc.integer({ min: 1, max: STAMP_MAX - 1 });
 const vector = fc.dictionary(origin, stamp, { maxKeys: 3, noNullPrototype: true });
 const text = fc.string({ unit: "grapheme" });
-const version = fc.record({ stamp, origin, value: text, seen: vector, deps: vector }, {
-  requiredKeys: ["stamp", "origin"],
-  noNullPrototype: true,
-});
+const version = fc.record(
+  { stamp, origin, value: text, seen: vector, deps: vector },
+  { requiredKeys: ["stamp", "origin"], noNullPrototype: true },
+);
 const versions = fc.array(version, { maxLength: 3 });
 const round = fc.maxSafeNat();
 const key = fc.oneof(fc.integer({ min: 0, max: 255 }), text);
 const keyspace = fc.constant("main");
 const epoch = fc.stringMatching(/^[0-9a-f]{8}$/);
 const message: fc.Arbitrary<Message> = fc.oneof(
-  fc.record({
-    type: fc.constantFrom("heartbeat" as const, "heartbeat_ack" as const),
-    epoch: fc.stringMatching(/^[0-9a-f]{8}$/),
-    known_epochs: fc.array(fc.stringMatching(/^[0-9a-f]{8}$/), { maxLength: 3 }),
-    wall_ms: fc.nat(),
-    recovering: fc.boolean(),
-    complete: fc.record({
+  fc.record(
+    {
+      type: fc.constantFrom("heartbeat" as const, "heartbeat_ack" as const),
       epoch: fc.stringMatching(/^[0-9a-f]{8}$/),
-      after: fc.oneof(fc.constant(0), stamp),
-      until: stamp,
-    }),
-    run: stamp,
-    collection: fc.record({
-      layout: fc.stringMatching(/^[0-9a-f]{16}$/),
-      promise: fc.oneof(fc.constant(0), stamp),
-      floors: fc.dictionary(fc.constantFrom("main", "items"), stamp),
-      foreign: fc.array(keyspace, { maxLength: 2 }),
-      wants: fc.constant(true as const),
-      own: fc.dictionary(fc.constantFrom("main", "items"), stamp),
-      changes: fc.record({
-        number: fc.nat(),
-        since: fc.nat(),
-        top: stamp,
-        rows: fc.dictionary(keyspace, fc.tuple(stamp, fc.oneof(stamp, fc.constant(true as const)))),
-      }, { requiredKeys: ["number"] }),
-      has: fc.nat(),
-      doubt: stamp,
-    }, { requiredKeys: ["layout", "promise"] }),
-    lives: fc.nat(3).map((age) => ({ ids: ["r2", "r3"], counts: [age, 1], ages: [0, age] })),
-    unreached: fc.array(fc.constantFrom("r2", "r3"), { maxLength: 2 }),
-    reached: fc.array(fc.constantFrom("r2", "r3"), { maxLength: 2 }),
-  }, { requiredKeys: ["type", "epoch", "known_epochs", "wall_ms", "recovering"] }),
+      known_epochs: fc.array(fc.stringMatching(/^[0-9a-f]{8}$/), { maxLength: 3 }),
+      wall_ms: fc.nat(),
+      recovering: fc.boolean(),
+      complete: fc.record({
+        epoch: fc.stringMatching(/^[0-9a-f]{8}$/),
+        after: fc.oneof(fc.constant(0), stamp),
+        until: stamp,
+      }),
+      run: stamp,
+      collection: fc.record(
+        {
+          layout: fc.stringMatching(/^[0-9a-f]{16}$/),
+          promise: fc.oneof(fc.constant(0), stamp),
+          floors: fc.dictionary(fc.constantFrom("main", "items"), stamp),
+          foreign: fc.array(keyspace, { maxLength: 2 }),
+          wants: fc.constant(true as const),
+          own: fc.dictionary(fc.constantFrom("main", "items"), stamp),
+          changes: fc.record(
+            {
+              number: fc.nat(),
+              since: fc.nat(),
+              top: stamp,
+              rows: fc.dictionary(keyspace, fc.tuple(stamp, fc.oneof(stamp, fc.constant(true as const)))),
+            },
+            { requiredKeys: ["number"] },
+          ),
+          has: fc.nat(),
+          doubt: stamp,
+        },
+        { requiredKeys: ["layout", "promise"] },
+      ),
+      lives: fc.nat(3).map((age) => ({ ids: ["r2", "r3"], counts: [age, 1], ages: [0, age] })),
+      unreached: fc.array(fc.constantFrom("r2", "r3"), { maxLength: 2 }),
+      reached: fc.array(fc.constantFrom("r2", "r3"), { maxLength: 2 }),
+    },
+    { requiredKeys: ["type", "epoch", "known_epochs", "wall_ms", "recovering"] },
+  ),
   fc.record({
     type: fc.constant("write" as const),
     epoch,
@@ -88,9 +97,10 @@ const message: fc.Arbitrary<Message> = fc.oneof(
     code: fc.constant("disk_full" as const),
     message: text,
   }),
-  fc.record({ type: fc.constant("read" as const), round, keyspace, key, vector }, {
-    requiredKeys: ["type", "round", "keyspace", "key"],
-  }),
+  fc.record(
+    { type: fc.constant("read" as const), round, keyspace, key, vector },
+    { requiredKeys: ["type", "round", "keyspace", "key"] },
+  ),
   fc.record(
     {
       type: fc.constant("answer" as const),
@@ -104,32 +114,39 @@ const message: fc.Arbitrary<Message> = fc.oneof(
       requiredKeys: ["type", "round", "versions"],
     },
   ),
-  fc.record({ type: fc.constant("fill" as const), round, keyspace, after: key }, {
-    requiredKeys: ["type", "round", "keyspace"],
-  }),
+  fc.record(
+    { type: fc.constant("fill" as const), round, keyspace, after: key },
+    { requiredKeys: ["type", "round", "keyspace"] },
+  ),
   fc.record({
     type: fc.constant("filled" as const),
     round,
     entries: fc.array(fc.record({ key, versions }), { maxLength: 3 }),
     more: fc.boolean(),
   }),
-  fc.record({
-    type: fc.constant("scan" as const),
-    round,
-    keyspace,
-    prefix: text,
-    after: key,
-    limit: fc.integer({ min: 1, max: 256 }),
-    keys_only: fc.constant(true as const),
-  }, { requiredKeys: ["type", "round", "keyspace", "limit"] }),
-  fc.record({
-    type: fc.constant("scanned" as const),
-    round,
-    entries: fc.array(fc.record({ key, versions }), { maxLength: 3 }),
-    more: fc.boolean(),
-    recovering: fc.constant(true as const),
-    floor: stamp,
-  }, { requiredKeys: ["type", "round", "entries", "more"] }),
+  fc.record(
+    {
+      type: fc.constant("scan" as const),
+      round,
+      keyspace,
+      prefix: text,
+      after: key,
+      limit: fc.integer({ min: 1, max: 256 }),
+      keys_only: fc.constant(true as const),
+    },
+    { requiredKeys: ["type", "round", "keyspace", "limit"] },
+  ),
+  fc.record(
+    {
+      type: fc.constant("scanned" as const),
+      round,
+      entries: fc.array(fc.record({ key, versions }), { maxLength: 3 }),
+      more: fc.boolean(),
+      recovering: fc.constant(true as const),
+      floor: stamp,
+    },
+    { requiredKeys: ["type", "round", "entries", "more"] },
+  ),
   fc.record({
     type: fc.constant("compare" as const),
     round,
@@ -139,60 +156,78 @@ const message: fc.Arbitrary<Message> = fc.oneof(
     ranges: fc.array(fc.nat(), { maxLength: 3 }),
     hashes: fc.stringMatching(/^([A-Za-z0-9_-]{11}){0,3}$/),
   }),
-  fc.record({
-    type: fc.constant("compared" as const),
-    round,
-    differ: fc.array(fc.nat(), { maxLength: 3 }),
-    lacking: fc.array(fc.nat(), { maxLength: 3 }),
-    epoch,
-    promise: stamp,
-  }, { requiredKeys: ["type", "round", "differ", "lacking"] }),
-  fc.record({
-    type: fc.constant("list" as const),
-    floor: stamp,
-    round,
-    keyspace,
-    spans: fc.array(fc.nat(), { maxLength: 4 }).filter(({ length }) => length % 2 === 0),
-    after: key,
-    until: key,
-    digests: fc.array(fc.tuple(key, stamp, fc.stringMatching(/^[A-Za-z0-9_-]{11}$/)), { maxLength: 3 }),
-    dry_run: fc.constant(true as const),
-  }, { requiredKeys: ["type", "round", "keyspace", "spans", "digests"] }),
-  fc.record({
-    type: fc.constant("listed" as const),
-    floor: stamp,
-    round,
-    entries: fc.array(fc.record({ key, versions }), { maxLength: 3 }),
-    wants: fc.array(key, { maxLength: 3 }),
-    epoch,
-    last: key,
-  }, { requiredKeys: ["type", "round", "entries", "wants"] }),
-  fc.record({
-    type: fc.constant("give" as const),
-    floor: stamp,
-    round,
-    keyspace,
-    entries: fc.array(fc.record({ key, versions: fc.array(version, { minLength: 1, maxLength: 3 }) }), {
-      maxLength: 3,
-    }),
-    epoch,
-  }, { requiredKeys: ["type", "round", "keyspace", "entries"] }),
-  fc.record({
-    type: fc.constant("given" as const),
-    round,
-    entries: fc.array(fc.record({ key, versions }), { maxLength: 3 }),
-    more: fc.constant(true as const),
-    floor: stamp,
-  }, { requiredKeys: ["type", "round", "entries"] }),
-  fc.record({
-    type: fc.constant("passed" as const),
-    round,
-    differing: fc.nat(),
-    agreed: fc.boolean(),
-    took_ms: fc.nat(),
-    view: fc.stringMatching(/^[0-9a-f]{16}$/),
-    until: stamp,
-  }, { requiredKeys: ["type", "round", "differing", "agreed", "took_ms"] }),
+  fc.record(
+    {
+      type: fc.constant("compared" as const),
+      round,
+      differ: fc.array(fc.nat(), { maxLength: 3 }),
+      lacking: fc.array(fc.nat(), { maxLength: 3 }),
+      epoch,
+      promise: stamp,
+    },
+    { requiredKeys: ["type", "round", "differ", "lacking"] },
+  ),
+  fc.record(
+    {
+      type: fc.constant("list" as const),
+      floor: stamp,
+      round,
+      keyspace,
+      spans: fc.array(fc.nat(), { maxLength: 4 }).filter(({ length }) => length % 2 === 0),
+      after: key,
+      until: key,
+      digests: fc.array(fc.tuple(key, stamp, fc.stringMatching(/^[A-Za-z0-9_-]{11}$/)), { maxLength: 3 }),
+      dry_run: fc.constant(true as const),
+    },
+    { requiredKeys: ["type", "round", "keyspace", "spans", "digests"] },
+  ),
+  fc.record(
+    {
+      type: fc.constant("listed" as const),
+      floor: stamp,
+      round,
+      entries: fc.array(fc.record({ key, versions }), { maxLength: 3 }),
+      wants: fc.array(key, { maxLength: 3 }),
+      epoch,
+      last: key,
+    },
+    { requiredKeys: ["type", "round", "entries", "wants"] },
+  ),
+  fc.record(
+    {
+      type: fc.constant("give" as const),
+      floor: stamp,
+      round,
+      keyspace,
+      entries: fc.array(fc.record({ key, versions: fc.array(version, { minLength: 1, maxLength: 3 }) }), {
+        maxLength: 3,
+      }),
+      epoch,
+    },
+    { requiredKeys: ["type", "round", "keyspace", "entries"] },
+  ),
+  fc.record(
+    {
+      type: fc.constant("given" as const),
+      round,
+      entries: fc.array(fc.record({ key, versions }), { maxLength: 3 }),
+      more: fc.constant(true as const),
+      floor: stamp,
+    },
+    { requiredKeys: ["type", "round", "entries"] },
+  ),
+  fc.record(
+    {
+      type: fc.constant("passed" as const),
+      round,
+      differing: fc.nat(),
+      agreed: fc.boolean(),
+      took_ms: fc.nat(),
+      view: fc.stringMatching(/^[0-9a-f]{16}$/),
+      until: stamp,
+    },
+    { requiredKeys: ["type", "round", "differing", "agreed", "took_ms"] },
+  ),
 );
 
 Deno.test("Messages are parsed as they were encoded, and share no object with the originals", () => {
@@ -400,9 +435,14 @@ Deno.test("A heartbeat with an incomplete report on complete copies is refused",
   const complete = { epoch: "cd", after: 0, until: 2 };
   assert(parseMessage({ ...heartbeat, complete }) !== undefined);
   for (
-    const wrong of [{ epoch: "x" }, { until: 0.5 }, { until: -1 }, { after: -1 }, { after: undefined }, {
-      until: 2 ** 60,
-    }]
+    const wrong of [
+      { epoch: "x" },
+      { until: 0.5 },
+      { until: -1 },
+      { after: -1 },
+      { after: undefined },
+      { until: 2 ** 60 },
+    ]
   ) {
     assertEquals(parseMessage({ ...heartbeat, complete: { ...complete, ...wrong } }), undefined);
   }

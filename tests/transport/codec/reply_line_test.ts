@@ -13,20 +13,23 @@ const text = fc.oneof(
   fc.string({ unit: "grapheme" }),
   fc.constantFrom("\\", '"', '","coordinator":"r9"', ',"version":{"stamp":1', "\\\\", '{"a":"b\\n"}'),
 );
-const receipt: fc.Arbitrary<Receipt> = fc.record({
-  coordinator: fc.constantFrom("r1", "r2"),
-  keyspace: fc.constantFrom("main", "\u00e9t\u00e9"),
-  level: fc.constantFrom("ONE" as const, "QUORUM" as const),
-  required: fc.constant(1),
-  copies: fc.constant(3),
-  acked: fc.constantFrom(["r1"], ["r1", "r2"]),
-  owed: fc.constantFrom([], ["r3"]),
-  repaired: fc.constant([]),
-  version: versionName,
-  created: fc.constant(true as const),
-  superseded_by: versionName,
-  session: text,
-}, { requiredKeys: ["coordinator", "keyspace", "level", "required", "copies", "acked", "owed", "repaired"] });
+const receipt: fc.Arbitrary<Receipt> = fc.record(
+  {
+    coordinator: fc.constantFrom("r1", "r2"),
+    keyspace: fc.constantFrom("main", "\u00e9t\u00e9"),
+    level: fc.constantFrom("ONE" as const, "QUORUM" as const),
+    required: fc.constant(1),
+    copies: fc.constant(3),
+    acked: fc.constantFrom(["r1"], ["r1", "r2"]),
+    owed: fc.constantFrom([], ["r3"]),
+    repaired: fc.constant([]),
+    version: versionName,
+    created: fc.constant(true as const),
+    superseded_by: versionName,
+    session: text,
+  },
+  { requiredKeys: ["coordinator", "keyspace", "level", "required", "copies", "acked", "owed", "repaired"] },
+);
 const reply: fc.Arbitrary<Reply> = fc.oneof(
   fc.record({ kind: fc.constant("written" as const), receipt }),
   fc.record({ kind: fc.constant("value" as const), value: text, receipt }),

@@ -12,79 +12,93 @@ const id = fc.stringMatching(/^[a-z0-9]{1,8}$/);
 const ids = fc.array(id, { maxLength: 4 });
 const count = fc.nat();
 const versionName = fc.record({ stamp: count, origin: id, wall_ms: count });
-const step = fc.record({
-  at_ms: fc.double({ min: 0, max: 60_000, noNaN: true, noDefaultInfinity: true }).map((ms) =>
-    Math.round(ms * 1000) / 1000
-  ),
-  what: id,
-  replica: id,
-  replicas: ids,
-  level: fc.constantFrom(...LEVELS),
-  required: count,
-  version: versionName,
-  deleted: fc.constant(true as const),
-  superseded_by: versionName,
-  recovering: fc.constant(true as const),
-  code: fc.constantFrom(...Object.keys(ERRORS) as ErrorCode[]),
-  message: fc.string({ unit: "grapheme" }),
-}, { requiredKeys: ["at_ms", "what"] });
+const step = fc.record(
+  {
+    at_ms: fc.double({ min: 0, max: 60_000, noNaN: true, noDefaultInfinity: true }).map((ms) =>
+      Math.round(ms * 1000) / 1000
+    ),
+    what: id,
+    replica: id,
+    replicas: ids,
+    level: fc.constantFrom(...LEVELS),
+    required: count,
+    version: versionName,
+    deleted: fc.constant(true as const),
+    superseded_by: versionName,
+    recovering: fc.constant(true as const),
+    code: fc.constantFrom(...Object.keys(ERRORS) as ErrorCode[]),
+    message: fc.string({ unit: "grapheme" }),
+  },
+  { requiredKeys: ["at_ms", "what"] },
+);
 const trace = fc.array(step, { maxLength: 4 });
-const receipt = fc.record({
-  coordinator: id,
-  keyspace: id,
-  level: fc.constantFrom(...LEVELS),
-  required: count,
-  copies: count,
-  acked: ids,
-  owed: ids,
-  repaired: ids,
-  version: versionName,
-  created: fc.constant(true as const),
-  beside: count,
-  superseded_by: versionName,
-  trace,
-}, { requiredKeys: ["coordinator", "keyspace", "level", "required", "copies", "acked", "owed", "repaired"] });
+const receipt = fc.record(
+  {
+    coordinator: id,
+    keyspace: id,
+    level: fc.constantFrom(...LEVELS),
+    required: count,
+    copies: count,
+    acked: ids,
+    owed: ids,
+    repaired: ids,
+    version: versionName,
+    created: fc.constant(true as const),
+    beside: count,
+    superseded_by: versionName,
+    trace,
+  },
+  { requiredKeys: ["coordinator", "keyspace", "level", "required", "copies", "acked", "owed", "repaired"] },
+);
 const siblings = fc.array(
-  fc.record({ stamp: count, origin: id, wall_ms: count, value: fc.string({ unit: "grapheme" }) }, {
-    requiredKeys: ["stamp", "origin", "wall_ms"],
-  }),
+  fc.record(
+    { stamp: count, origin: id, wall_ms: count, value: fc.string({ unit: "grapheme" }) },
+    { requiredKeys: ["stamp", "origin", "wall_ms"] },
+  ),
   { maxLength: 3 },
 );
 const held = fc.record({
   key: fc.oneof(fc.integer(), id),
   versions: fc.array(
-    fc.record({ stamp: count, origin: id, wall_ms: count, value: id }, {
-      requiredKeys: ["stamp", "origin", "wall_ms"],
-    }),
+    fc.record(
+      { stamp: count, origin: id, wall_ms: count, value: id },
+      { requiredKeys: ["stamp", "origin", "wall_ms"] },
+    ),
     { maxLength: 3 },
   ),
 });
-const peer = fc.record({
-  id,
-  address: id,
-  alive: fc.boolean(),
-  changed_ms_ago: count,
-  reached_by: fc.array(id, { minLength: 1, maxLength: 2 }),
-  heard_ms_ago: count,
-  clock_offset_ms: fc.integer(),
-  recovering: fc.boolean(),
-  hints: count,
-  hint_bytes: count,
-  agreed_ms_ago: count,
-  differed: count,
-  compared: fc.constantFrom("some", "none"),
-  complete_told: count,
-  complete_heard: count,
-  repair: fc.record({ keyspace: id, moved: count, left: count }),
-}, { requiredKeys: ["id", "address", "alive", "recovering", "hints", "hint_bytes"] });
-const machine = fc.record({
-  memory_bytes: count,
-  heap_bytes: count,
-  data_bytes: count,
-  segments: count,
-  disk_bytes: count,
-  disk_free_bytes: count,
-}, { requiredKeys: ["memory_bytes", "heap_bytes", "data_bytes", "segments"] });
+const peer = fc.record(
+  {
+    id,
+    address: id,
+    alive: fc.boolean(),
+    changed_ms_ago: count,
+    reached_by: fc.array(id, { minLength: 1, maxLength: 2 }),
+    heard_ms_ago: count,
+    clock_offset_ms: fc.integer(),
+    recovering: fc.boolean(),
+    hints: count,
+    hint_bytes: count,
+    agreed_ms_ago: count,
+    differed: count,
+    compared: fc.constantFrom("some", "none"),
+    complete_told: count,
+    complete_heard: count,
+    repair: fc.record({ keyspace: id, moved: count, left: count }),
+  },
+  { requiredKeys: ["id", "address", "alive", "recovering", "hints", "hint_bytes"] },
+);
+const machine = fc.record(
+  {
+    memory_bytes: count,
+    heap_bytes: count,
+    data_bytes: count,
+    segments: count,
+    disk_bytes: count,
+    disk_free_bytes: count,
+  },
+  { requiredKeys: ["memory_bytes", "heap_bytes", "data_bytes", "segments"] },
+);
 const storage = fc.record({
   levels: fc.array(fc.record({ tables: count, bytes: count }), { maxLength: 7 }),
   memory_bytes: count,
@@ -117,9 +131,10 @@ const status = fc.record({
   storage,
   peers: fc.array(peer, { maxLength: 3 }),
   tombstones: fc.array(
-    fc.record({ keyspace: id, held: count, collected: count, proven_wall_ms: count, held_back_by: ids }, {
-      requiredKeys: ["keyspace", "held", "collected", "held_back_by"],
-    }),
+    fc.record(
+      { keyspace: id, held: count, collected: count, proven_wall_ms: count, held_back_by: ids },
+      { requiredKeys: ["keyspace", "held", "collected", "held_back_by"] },
+    ),
     { maxLength: 2 },
   ),
   counters: fc.dictionary(id, count),
@@ -129,40 +144,50 @@ const status = fc.record({
     ...["peers", "counters"] as const,
   ],
 });
-const repaired = fc.record({
-  id,
-  end: fc.constantFrom("agreed" as const, "compared" as const, "unmended" as const, "failed" as const),
-  reason: id,
-  differing: count,
-  keys: fc.array(fc.record({ keyspace: id, key: fc.oneof(fc.integer({ min: 0, max: 255 }), id) }), {
-    maxLength: 3,
-  }),
-  sent: count,
-  received: count,
-  bytes: count,
-}, { requiredKeys: ["id", "end", "differing", "keys", "sent", "received", "bytes"] });
+const repaired = fc.record(
+  {
+    id,
+    end: fc.constantFrom("agreed" as const, "compared" as const, "unmended" as const, "failed" as const),
+    reason: id,
+    differing: count,
+    keys: fc.array(fc.record({ keyspace: id, key: fc.oneof(fc.integer({ min: 0, max: 255 }), id) }), {
+      maxLength: 3,
+    }),
+    sent: count,
+    received: count,
+    bytes: count,
+  },
+  { requiredKeys: ["id", "end", "differing", "keys", "sent", "received", "bytes"] },
+);
 const text = fc.string({ unit: "grapheme" });
-const siblingOf = fc.record({ stamp: count, origin: id, wall_ms: count, value: text }, {
-  requiredKeys: ["stamp", "origin", "wall_ms"],
-});
-const page = fc.record({
-  coordinator: id,
-  keyspace: id,
-  level: fc.constantFrom(...LEVELS),
-  required: count,
-  copies: count,
-  entries: fc.array(
-    fc.record({
-      key: fc.oneof(fc.integer(), id),
-      value: text,
-      siblings: fc.array(siblingOf, { maxLength: 2 }),
-      version: versionName,
-    }, { requiredKeys: ["key", "version"] }),
-    { maxLength: 3 },
-  ),
-  more: fc.boolean(),
-  last: fc.oneof(fc.integer(), id),
-}, { requiredKeys: ["coordinator", "keyspace", "level", "required", "copies", "entries", "more"] });
+const siblingOf = fc.record(
+  { stamp: count, origin: id, wall_ms: count, value: text },
+  { requiredKeys: ["stamp", "origin", "wall_ms"] },
+);
+const page = fc.record(
+  {
+    coordinator: id,
+    keyspace: id,
+    level: fc.constantFrom(...LEVELS),
+    required: count,
+    copies: count,
+    entries: fc.array(
+      fc.record(
+        {
+          key: fc.oneof(fc.integer(), id),
+          value: text,
+          siblings: fc.array(siblingOf, { maxLength: 2 }),
+          version: versionName,
+        },
+        { requiredKeys: ["key", "version"] },
+      ),
+      { maxLength: 3 },
+    ),
+    more: fc.boolean(),
+    last: fc.oneof(fc.integer(), id),
+  },
+  { requiredKeys: ["coordinator", "keyspace", "level", "required", "copies", "entries", "more"] },
+);
 const reply: fc.Arbitrary<Reply> = fc.oneof(
   fc.record({ kind: fc.constant("page" as const), page }),
   fc.record({ kind: fc.constant("written" as const), receipt }),
@@ -172,19 +197,18 @@ const reply: fc.Arbitrary<Reply> = fc.oneof(
     before_bytes: count,
     after_bytes: count,
   }),
-  fc.record({
-    kind: fc.constant("value" as const),
-    value: fc.string({ unit: "grapheme" }),
-    siblings,
-    receipt,
-  }, { requiredKeys: ["kind", "value", "receipt"] }),
+  fc.record(
+    { kind: fc.constant("value" as const), value: fc.string({ unit: "grapheme" }), siblings, receipt },
+    { requiredKeys: ["kind", "value", "receipt"] },
+  ),
   fc.record({
     kind: fc.constant("transacted" as const),
     succeeded: fc.boolean(),
     results: fc.array(
-      fc.record({ key: fc.oneof(fc.integer(), id), value: text, version: versionName }, {
-        requiredKeys: ["key"],
-      }),
+      fc.record(
+        { key: fc.oneof(fc.integer(), id), value: text, version: versionName },
+        { requiredKeys: ["key"] },
+      ),
       { maxLength: 3 },
     ),
     receipt,
@@ -203,20 +227,21 @@ const reply: fc.Arbitrary<Reply> = fc.oneof(
     peers: fc.array(repaired, { maxLength: 3 }),
   }),
 );
-const failure: fc.Arbitrary<Failure> = fc.record({
-  code: fc.constantFrom(...Object.keys(ERRORS) as ErrorCode[]),
-  message: fc.string({ unit: "grapheme" }),
-  required: count,
-  live: count,
-  acked: ids,
-  coordinator: id,
-  version: versionName,
-  siblings: fc.array(versionName, { maxLength: 3 }),
-  trace,
-  overrides: fc.boolean(),
-}, { requiredKeys: ["code", "message", "overrides"] }).map(({ overrides, ...rest }) =>
-  overrides ? { ...rest, definite: !ERRORS[rest.code].definite } : rest
-);
+const failure: fc.Arbitrary<Failure> = fc.record(
+  {
+    code: fc.constantFrom(...Object.keys(ERRORS) as ErrorCode[]),
+    message: fc.string({ unit: "grapheme" }),
+    required: count,
+    live: count,
+    acked: ids,
+    coordinator: id,
+    version: versionName,
+    siblings: fc.array(versionName, { maxLength: 3 }),
+    trace,
+    overrides: fc.boolean(),
+  },
+  { requiredKeys: ["code", "message", "overrides"] },
+).map(({ overrides, ...rest }) => overrides ? { ...rest, definite: !ERRORS[rest.code].definite } : rest);
 const result: fc.Arbitrary<Result<Reply, Failure>> = fc.oneof(
   reply.map((value) => ok(value)),
   failure.map((value) => fail(value)),

@@ -21,31 +21,40 @@ const key = fc.oneof(fc.integer(), wellFormed);
 const level = fc.constantFrom(...LEVELS);
 const place = { keyspace: name, level, trace: fc.constant(true as const) };
 const request: fc.Arbitrary<Request> = fc.oneof(
-  fc.record({ op: fc.constant("put" as const), key, value: wellFormed, ...place }, {
-    requiredKeys: ["op", "key", "value"],
-  }),
-  fc.record({ op: fc.constantFrom("get" as const, "delete" as const), key, ...place }, {
-    requiredKeys: ["op", "key"],
-  }),
+  fc.record(
+    { op: fc.constant("put" as const), key, value: wellFormed, ...place },
+    { requiredKeys: ["op", "key", "value"] },
+  ),
+  fc.record(
+    { op: fc.constantFrom("get" as const, "delete" as const), key, ...place },
+    { requiredKeys: ["op", "key"] },
+  ),
   fc.record({ op: fc.constant("inspect" as const), keys: fc.array(key, { maxLength: 5 }) }),
-  fc.record({
-    op: fc.constant("inspect" as const),
-    keyspace: name,
-    after: key,
-    limit: fc.integer({ min: 1, max: 256 }),
-  }, { requiredKeys: ["op"] }),
-  fc.record({
-    op: fc.constant("scan" as const),
-    keyspace: name,
-    prefix: wellFormed,
-    after: key,
-    limit: fc.integer({ min: 1, max: 256 }),
-    level,
-    keys_only: fc.constant(true as const),
-  }, { requiredKeys: ["op"] }),
-  fc.record({ op: fc.constant("scan" as const), reverse: fc.constant(true as const), before: key }, {
-    requiredKeys: ["op", "reverse"],
-  }),
+  fc.record(
+    {
+      op: fc.constant("inspect" as const),
+      keyspace: name,
+      after: key,
+      limit: fc.integer({ min: 1, max: 256 }),
+    },
+    { requiredKeys: ["op"] },
+  ),
+  fc.record(
+    {
+      op: fc.constant("scan" as const),
+      keyspace: name,
+      prefix: wellFormed,
+      after: key,
+      limit: fc.integer({ min: 1, max: 256 }),
+      level,
+      keys_only: fc.constant(true as const),
+    },
+    { requiredKeys: ["op"] },
+  ),
+  fc.record(
+    { op: fc.constant("scan" as const), reverse: fc.constant(true as const), before: key },
+    { requiredKeys: ["op", "reverse"] },
+  ),
   fc.record({ op: fc.constantFrom("status" as const, "compact" as const) }),
   fc.record({
     op: fc.constant("repair" as const),
@@ -136,13 +145,15 @@ Deno.test("A wrong type in any field is refused with the field, its value and th
   }
   const inspect = { id: 1, op: "inspect" };
   for (
-    const [field, value] of [["keys", 1], ["keys", [1.5]], ["keys", Array(257).fill(1)], ["after", true], [
-      "limit",
-      0,
-    ], [
-      "limit",
-      257,
-    ], ["keyspace", ""]] as const
+    const [field, value] of [
+      ["keys", 1],
+      ["keys", [1.5]],
+      ["keys", Array(257).fill(1)],
+      ["after", true],
+      ["limit", 0],
+      ["limit", 257],
+      ["keyspace", ""],
+    ] as const
   ) {
     assertStringIncludes(
       one(JSON.stringify({ ...inspect, [field]: value })).message ?? "accepted",
@@ -228,10 +239,11 @@ Deno.test("JSON of any depth is refused without a crash", () => {
 Deno.test("A batch gives one outcome for each of its requests", () => {
   const parsed = parseRequestLine('[{"id":1,"op":"status"},{"id":2,"op":"x"},{"op":"status"}]');
   assert(parsed.ok);
-  assertEquals(parsed.value.map(({ id, isRequest }) => [id, isRequest]), [[1, true], [2, false], [
-    null,
-    false,
-  ]]);
+  assertEquals(parsed.value.map(({ id, isRequest }) => [id, isRequest]), [
+    [1, true],
+    [2, false],
+    [null, false],
+  ]);
 });
 
 Deno.test("An empty batch, one over the limit and one without objects are malformed lines", () => {

@@ -225,12 +225,10 @@ Deno.test("Beyond the limit a client is refused with a reason, at once or after 
     }
     while (socket.lines().at(-1).error === undefined) await settled();
     const [hello, answer] = socket.lines().filter(({ welcome }) => welcome === undefined);
-    assertEquals([hello.hello.protocol, answer.id, answer.error, answer.message], [
-      1,
-      null,
-      "overloaded",
-      "full",
-    ]);
+    assertEquals(
+      [hello.hello.protocol, answer.id, answer.error, answer.message],
+      [1, null, "overloaded", "full"],
+    );
     assertEquals(around.requests, []);
     // The timeout of the other side starts only now that the line is written.
     await settled();
@@ -394,10 +392,10 @@ Deno.test("Beyond the limit only status requests are answered", async () => {
   connection.flush();
   socket.feed('{"id":2,"op":"get","key":1}\n');
   while (socket.lines().length < 3) await settled();
-  assertEquals(socket.lines().slice(1).map(({ id, error }) => [id, error]), [[1, undefined], [
-    null,
-    "overloaded",
-  ]]);
+  assertEquals(socket.lines().slice(1).map(({ id, error }) => [id, error]), [
+    [1, undefined],
+    [null, "overloaded"],
+  ]);
   assertEquals(around.requests.length, 1);
   connection.close("the test ends");
   await running;

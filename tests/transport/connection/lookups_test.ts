@@ -86,8 +86,8 @@ Deno.test("A replica does not reach a denied name through its address", async ()
   const { port } = listener.addr;
   const script = `
     import { connectSharingLookup } from "${
-    import.meta.resolve("../../../src/transport/connection/lookups.ts")
-  }";
+      import.meta.resolve("../../../src/transport/connection/lookups.ts")
+    }";
     await connectSharingLookup({ host: "localhost", port: ${port} }, new AbortController().signal);`;
   const { stderr } = await new Deno.Command(Deno.execPath(), {
     args: [

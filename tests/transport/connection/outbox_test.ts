@@ -31,11 +31,10 @@ Deno.test("The last part of a queue is for small messages, and an empty queue ac
   const huge = "x".repeat(PEER_QUEUE_BYTES_MAX + 1);
   assert(!outbox.isTooFull(huge));
   outbox.pushLine("x".repeat(PEER_QUEUE_BYTES_MAX - PEER_QUEUE_BYTES_SMALL - large.length));
-  assertEquals([outbox.isTooFull(large), outbox.isTooFull("small"), outbox.isTooFull(huge)], [
-    true,
-    false,
-    true,
-  ]);
+  assertEquals(
+    [outbox.isTooFull(large), outbox.isTooFull("small"), outbox.isTooFull(huge)],
+    [true, false, true],
+  );
   outbox.take();
   assert(outbox.isTooFull(large), "output that is being written counts");
   outbox.pushLine("x".repeat(PEER_QUEUE_BYTES_SMALL + large.length));

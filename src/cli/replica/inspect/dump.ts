@@ -107,9 +107,11 @@ async function showEntries(
     }
     count++;
     if (isJson) part += `${jsonOf(entry)}\n`;
-    else {for (const line of linesOf(entry)) {
+    else {
+      for (const line of linesOf(entry)) {
         part += `${widthOut === undefined ? line : cut(line, widthOut)}\n`;
-      }}
+      }
+    }
     if (part.length >= PART_LENGTH) flush();
     if (output.isUnread) return;
   }

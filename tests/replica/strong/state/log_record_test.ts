@@ -23,28 +23,36 @@ const client = text.map((long) => long.slice(0, 64).toWellFormed());
 const name = fc.stringMatching(/^r[0-9]\.[0-9a-f]{8}$/);
 const index = fc.maxSafeNat();
 const command: fc.Arbitrary<Command> = fc.oneof(
-  fc.record({
-    op: fc.constant("write" as const),
-    key: fc.oneof(fc.integer({ min: 0, max: 255 }), text),
-    value: text,
-    stamp: index,
-    expect: fc.oneof(
-      fc.record({ value: text }),
-      fc.record({ version: index }),
-      fc.record({ absent: fc.constant(true as const) }),
-    ),
-    once: fc.record({ client, sequence: index, acked_below: index }),
-  }, { requiredKeys: ["op", "key", "stamp"], noNullPrototype: true }),
+  fc.record(
+    {
+      op: fc.constant("write" as const),
+      key: fc.oneof(fc.integer({ min: 0, max: 255 }), text),
+      value: text,
+      stamp: index,
+      expect: fc.oneof(
+        fc.record({ value: text }),
+        fc.record({ version: index }),
+        fc.record({ absent: fc.constant(true as const) }),
+      ),
+      once: fc.record({ client, sequence: index, acked_below: index }),
+    },
+    { requiredKeys: ["op", "key", "stamp"], noNullPrototype: true },
+  ),
   fc.record({ op: fc.constant("register" as const), client }),
-  fc.record({
-    op: fc.constant("txn" as const),
-    if: fc.array(fc.record({ key: text, value: text }), { maxLength: 3 }),
-    then: fc.array(fc.record({ op: fc.constant("put" as const), key: text, value: text }), { maxLength: 3 }),
-    else: fc.array(fc.record({ op: fc.constant("get" as const), key: text }), { maxLength: 3 }),
-    room: index,
-    stamp: index,
-    once: fc.record({ client, sequence: index, acked_below: index }),
-  }, { requiredKeys: ["op", "if", "then", "else", "room", "stamp"], noNullPrototype: true }),
+  fc.record(
+    {
+      op: fc.constant("txn" as const),
+      if: fc.array(fc.record({ key: text, value: text }), { maxLength: 3 }),
+      then: fc.array(fc.record({ op: fc.constant("put" as const), key: text, value: text }), {
+        maxLength: 3,
+      }),
+      else: fc.array(fc.record({ op: fc.constant("get" as const), key: text }), { maxLength: 3 }),
+      room: index,
+      stamp: index,
+      once: fc.record({ client, sequence: index, acked_below: index }),
+    },
+    { requiredKeys: ["op", "if", "then", "else", "room", "stamp"], noNullPrototype: true },
+  ),
 );
 const members = fc.array(name, { maxLength: 3 });
 const entry: fc.Arbitrary<LogEntry<Command>> = fc.oneof(
