@@ -59,7 +59,8 @@ async function fetchEsbuild(): Promise<void> {
     using file = attempt(() =>
       Deno.openSync(join(denoDir, "quartet-esbuild.lock"), { create: true, write: true })
     );
-    await file?.lock(true);
+    const isExclusive = true;
+    await file?.lock(isExclusive);
     const empty = join(directory, "empty.js");
     await Deno.writeTextFile(empty, "");
     const problem = await runDeno(["bundle", "--quiet", empty], ROOT, Deno.env.toObject());
