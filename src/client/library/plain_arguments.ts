@@ -4,7 +4,7 @@
  * @module
  */
 import { type Fields, isFields, present } from "../../protocol/fields.ts";
-import { OPERATION_FIELDS } from "../../transport/codec/transaction.ts";
+import { OPERATION_FIELDS } from "../../protocol/request_fields.ts";
 import { describe, isLostInJson } from "./options.ts";
 import { refuse } from "./quartet_error.ts";
 

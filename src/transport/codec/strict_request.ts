@@ -7,27 +7,28 @@ import { fail, ok, type Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Request } from "../../protocol/request.ts";
 import { type Fields, isFields, isOptional, refuseField, unknownField } from "../../protocol/fields.ts";
+import {
+  ENVELOPE_FIELDS,
+  EXPECT_FIELDS,
+  LOCK_FIELDS,
+  ONCE_FIELDS,
+  REQUEST_FIELDS,
+} from "../../protocol/request_fields.ts";
 import { ID_ALLOWED, isWireId, parseOperation } from "./request.ts";
-import { ONCE_FIELDS, STAMPS, unusedField } from "./request_fields.ts";
-
-const COMMON = ["id", "op", "keyspace", "level", "session", "context", "trace"];
+import { unusedField } from "./unused_field.ts";
 
 /**
  * The allowed fields of the operations that users write as JSON. For any other operation, the HTTP route that builds
  * the request checks the field names.
  */
-const REQUEST_FIELDS = new Map<unknown, readonly string[]>([
-  ["get", ["key", ...COMMON]],
-  ["put", ["key", "value", "ttl", "ttl_ms", "expires_ms", "expect", "once", ...COMMON, ...STAMPS]],
-  ["delete", ["key", "expect", "once", ...COMMON, ...STAMPS]],
-  ["txn", ["if", "then", "else", "once", ...COMMON]],
-]);
-
-const EXPECT_FIELDS = ["value", "version", "absent"];
+const FIELDS = new Map<unknown, readonly string[]>((["get", "put", "delete", "txn"] as const).map((op) => {
+  const names: string[] = REQUEST_FIELDS[op].filter((name) => !LOCK_FIELDS.some((each) => each === name));
+  return [op, names.toSpliced(names.indexOf("level"), 0, ...ENVELOPE_FIELDS)];
+}));
 
 /** Parses a request. Fields whose value is undefined count as absent. */
 export function parseStrictRequest(input: Fields): Result<Request, Failure> {
-  const known = REQUEST_FIELDS.get(input.op);
+  const known = FIELDS.get(input.op);
   const unknown = (known && unknownField(input, known, `the ${input.op}`)) ??
     unknownField(input.once, ONCE_FIELDS, '"once"') ?? unknownField(input.expect, EXPECT_FIELDS, '"expect"');
   if (unknown !== undefined) return fail(unknown);

@@ -1,6 +1,16 @@
-/** Tests of `src/transport/codec/request_fields.ts`. @module */
+/** Tests that the table of fields, the parsers and the types of requests agree. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { parseForwardable, parseRequestLine } from "../../../src/transport/codec/request.ts";
+import type { Condition, Expectation, Once, Request } from "../../../src/protocol/request.ts";
+import {
+  type CONDITION_FIELDS,
+  type DataOp,
+  ENVELOPE_FIELDS,
+  type EXPECT_FIELDS,
+  type FieldOf,
+  type ONCE_FIELDS,
+  REQUEST_FIELDS,
+} from "../../../src/protocol/request_fields.ts";
+import { parseForwardable, parseOperation, parseRequestLine } from "../../../src/transport/codec/request.ts";
 
 /** The message with which a client's request is refused, or "accepted". */
 function verdictOn(request: object): string {
@@ -76,3 +86,76 @@ Deno.test("Each field that the library and the commands send is accepted", () =>
 Deno.test("A request that a replica forwards may have the fields of a later release", () => {
   assertEquals<unknown>(parseForwardable({ ...PUT, later: 1 }), PUT);
 });
+
+/** The shortest valid request of each kind. */
+const SHORTEST: Record<DataOp, object> = {
+  get: { key: "a" },
+  put: PUT,
+  delete: { key: "a" },
+  increment: { key: "a" },
+  txn: { then: THEN },
+  put_many: { entries: [["a", "x"]] },
+  get_many: { keys: ["a"] },
+  scan: {},
+  watch: {},
+  inspect: {},
+  register: { client: "c" },
+};
+
+const OPS = Object.keys(SHORTEST) as DataOp[];
+
+Deno.test("The parsers check each field of the table", () => {
+  for (const op of OPS) {
+    assertEquals(verdictOn({ op, ...SHORTEST[op] }), "accepted", op);
+    for (const name of [...ENVELOPE_FIELDS, ...REQUEST_FIELDS[op]]) {
+      const verdict = verdictOn({ op, ...SHORTEST[op], [name]: [[{}]] });
+      assert(verdict.includes(`"${name}`), `${op} with an invalid ${name}: ${verdict}`);
+    }
+  }
+});
+
+Deno.test("The parsers read no field that the table lacks", () => {
+  for (const op of OPS) {
+    // Requests for one key share a parser, which also reads the fields of a put, in order to refuse them.
+    const shared = ["get", "delete", "increment"].includes(op) ? REQUEST_FIELDS.put : [];
+    const known: unknown[] = [...ENVELOPE_FIELDS, ...REQUEST_FIELDS[op], ...shared];
+    const input = new Proxy(
+      { op, ...SHORTEST[op] },
+      {
+        get(fields, name): unknown {
+          assert(known.includes(name), `the parser of ${op} reads ${String(name)}`);
+          return Reflect.get(fields, name);
+        },
+      },
+    );
+    assert(parseOperation(input).ok);
+  }
+});
+
+type NamesOf<T> = T extends unknown ? keyof T : never;
+type Difference<A, B> = Exclude<A, B> | Exclude<B, A>;
+type TypeOf<Op, R = Request> = R extends { op: infer Ops } ? (Op extends Ops ? R : never) : never;
+
+/** The fields that only replicas set, and those of a delete, whose type a get shares. */
+type NotSent<Op> =
+  | "answer_chars_max"
+  | "after_origin"
+  | "isNumbered"
+  | (Op extends "get" ? Exclude<FieldOf<"delete">, FieldOf<"get">> : never);
+
+/** The fields that a parser converts, or that have no effect. */
+type NotKept<Op> = "ttl" | (Op extends "increment" | "txn" ? "context" : never);
+
+type Disagreements =
+  | {
+    [Op in DataOp]: Difference<
+      Exclude<NamesOf<TypeOf<Op>>, NotSent<Op>>,
+      Exclude<FieldOf<Op>, NotKept<Op>> | "op" | "keyspace"
+    >;
+  }[DataOp]
+  | Difference<keyof Once, typeof ONCE_FIELDS[number]>
+  | Difference<NamesOf<Expectation>, typeof EXPECT_FIELDS[number]>
+  | Difference<NamesOf<Condition>, typeof CONDITION_FIELDS[number]>;
+
+// `deno check` fails here, and names the field, if the table and the types disagree.
+({}) satisfies Record<Disagreements, never>;

@@ -7,28 +7,11 @@
 import type { Failure } from "../../protocol/failure.ts";
 import { type Fields, isFields, unknownField } from "../../protocol/fields.ts";
 import type { Request } from "../../protocol/request.ts";
-
-const COMMON = ["level", "session", "context", "trace"];
-export const STAMPS = ["after_stamp", "deadline_stamp"];
-const WRITE = ["expect", "once", ...COMMON, ...STAMPS];
+import { ENVELOPE_FIELDS, ONCE_FIELDS, REQUEST_FIELDS } from "../../protocol/request_fields.ts";
 
 const FIELDS = new Map(
-  Object.entries({
-    get: ["key", ...COMMON],
-    put: ["key", "value", "ttl", "ttl_ms", "expires_ms", ...WRITE],
-    delete: ["key", ...WRITE],
-    increment: ["key", "by", "once", ...COMMON],
-    txn: ["if", "then", "else", "shortcut", "lease", "lease_stamps", "once", ...COMMON],
-    put_many: ["entries", "level", ...STAMPS],
-    get_many: ["keys", "level", "versions"],
-    scan: ["prefix", "after", "limit", "level", "keys_only", "reverse", "before", "watch", "snapshot"],
-    watch: ["key", "prefix", "after", "wait_ms", "revisions"],
-    inspect: ["keys", "after", "limit", "clocks"],
-    register: ["client"],
-  }).map(([op, names]) => [op, new Set([...names, "id", "op", "keyspace"])]),
+  Object.entries(REQUEST_FIELDS).map(([op, names]) => [op, new Set<string>([...names, ...ENVELOPE_FIELDS])]),
 );
-
-export const ONCE_FIELDS = ["client", "sequence", "acked_below"];
 
 /** The failure for the first field of `input` that `request`, which was parsed from it, does not use. */
 export function unusedField(input: Fields, request: Request): Failure | undefined {
