@@ -21,12 +21,6 @@ import type { ConfigProblem } from "./table.ts";
 /** The content of a cluster file as JSON, without the secret and the other keys in `LOCAL_KEYS`. */
 export type ClusterTable = Readonly<Record<string, unknown>>;
 
-/**
- * The newest data format that this release can read. Each change of the configuration that this release proposes stores
- * this number in the field `format`. That field is absent until a cluster's first change.
- */
-export const FORMAT = 5;
-
 /** A placement whose list of replicas (`on`) is explicit. */
 type FullyPlaced = Required<Placed>;
 

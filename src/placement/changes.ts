@@ -27,6 +27,8 @@ export interface Change {
   /** By name: the rights of a token to create, or null to revoke the token. */
   readonly tokens?: Readonly<Record<string, Grant | null>> | undefined;
   readonly certificates?: readonly string[] | undefined;
+  /** The data format to which the cluster is raised. */
+  readonly format?: number | undefined;
 }
 
 /** A configuration and its number. */

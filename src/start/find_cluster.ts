@@ -23,7 +23,7 @@ import { readConfiguration } from "../replica/configuration_file.ts";
 import { MANIFEST } from "../storage/manifest.ts";
 import { statusesIn } from "../view/statuses.ts";
 import { askStatuses } from "../view/ask_statuses.ts";
-import { namesAt, requireLost, type Site, unreadableAt } from "./site.ts";
+import { namesAt, ownerAt, requireLost, type Site, unreadableAt } from "./site.ts";
 
 /** Delay between requests to a cluster that does not know the replica yet. */
 const ASK_INTERVAL_MS = 500;
@@ -97,19 +97,20 @@ export async function findStart(
   const stored = isRebuilt ? undefined : await readStored(site);
   // A directory without the store's manifest counts as new, whatever other files it contains.
   const isNew = isRebuilt || !await hasFile(site, MANIFEST);
+  const format = isNew ? undefined : (await ownerAt(site))?.format;
   if (file.isFromEnvironment) {
     // Use the members in `view.json`, the file of version 0.1.0, unless a change of the initial configuration (number
     // 0) is stored. After a downgrade to 0.1.0, `view.json` may be newer than a stored configuration 0.
     const view = (stored?.vote.chosen.number ?? 0) === 0 ? oldView : undefined;
     if (view?.ok === false) return fail({ message: view.failure });
-    return startOf({ id, file, isNew, stored: view ? undefined : stored, joined: view?.value });
+    return startOf({ id, file, isNew, format, stored: view ? undefined : stored, joined: view?.value });
   }
   const isListed = file.members.some((member) => member.id === id);
   const joined = isUnjoined(stored) && (isNew || stored !== undefined || !isListed)
     ? await findCluster(id, file, site, onWait)
     : ok(undefined);
   if (!joined.ok) return joined;
-  const start = startOf({ id, file, stored, isNew, ...joined.value });
+  const start = startOf({ id, file, stored, isNew, format, ...joined.value });
   const isRemoved = stored !== undefined && isWithout(stored.vote.chosen.value, id);
   return start.ok ? start : fail({ ...start.failure, remedy: isRemoved ? rebuild(id) : undefined });
 }

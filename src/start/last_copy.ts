@@ -17,8 +17,8 @@ import { MANIFEST } from "../storage/manifest.ts";
 import { statusesIn } from "../view/statuses.ts";
 import { askStatuses } from "../view/ask_statuses.ts";
 import { readStoredUnlessLost, type StartProblem } from "./find_cluster.ts";
-import { namesAt, requireLost, type Site } from "./site.ts";
-import { foreignProblem, ownerAt } from "./owner.ts";
+import { namesAt, ownerAt, requireLost, type Site } from "./site.ts";
+import { foreignProblem } from "./owner.ts";
 
 const ANSWER_MS = 2000;
 

@@ -1,24 +1,9 @@
 /** Finds out which replica owns a data directory, without opening its store. @module */
 import { prefixed } from "../base/problem.ts";
 import { startWith } from "../protocol/remedy.ts";
-import { IDENTITY_FILES, IDENTITY_FORMAT, type Owner, parseOwner, wrongOwner } from "../storage/identity.ts";
-import { readSealed } from "../storage/sealed_file.ts";
+import { type Owner, wrongOwner } from "../storage/identity.ts";
 import type { StartProblem } from "./find_cluster.ts";
-import { namesAt, requireLost, type Site } from "./site.ts";
-
-/**
- * The owner that the directory's identity files name. Undefined if all these files are missing or damaged; opening
- * the store reports that later. Throws `UnreadableError`.
- */
-export async function ownerAt(site: Site): Promise<Owner | undefined> {
-  const names = await namesAt(site) ?? [];
-  for (const file of IDENTITY_FILES.filter((name) => names.includes(name))) {
-    const sealed = await readSealed(site.disk, file, "identity", IDENTITY_FORMAT)
-      .catch((cause) => requireLost(site, cause, file));
-    const owner = sealed && parseOwner(file, sealed);
-    if (owner?.ok) return owner.value;
-  }
-}
+import { ownerAt, type Site } from "./site.ts";
 
 export async function foreignProblem(
   site: Site,

@@ -10,6 +10,8 @@ import { memberCaller } from "../host/member_client.ts";
 import { ReadOnlyDisk } from "../host/read_only_disk.ts";
 import { isOfProcess, unlessMissing, UnreadableError } from "../host/unreadable.ts";
 import { CorruptionError } from "../storage/corruption.ts";
+import { IDENTITY_FILES, IDENTITY_FORMAT, type Owner, parseOwner } from "../storage/identity.ts";
+import { readSealed } from "../storage/sealed_file.ts";
 
 export interface Site {
   /** The path of the data directory, for messages. */
@@ -54,4 +56,18 @@ export function unreadableAt(
 export function requireLost(site: Site, thrown: unknown, file?: string): undefined {
   const unreadable = unreadableAt(site, thrown, file);
   if (unreadable !== undefined && isOfProcess(unreadable.cause)) throw unreadable;
+}
+
+/**
+ * The owner that the directory's identity files name. Undefined if all these files are missing or damaged; opening
+ * the store reports that later. Throws `UnreadableError`.
+ */
+export async function ownerAt(site: Site): Promise<Owner | undefined> {
+  const names = await namesAt(site) ?? [];
+  for (const file of IDENTITY_FILES.filter((name) => names.includes(name))) {
+    const sealed = await readSealed(site.disk, file, "identity", IDENTITY_FORMAT)
+      .catch((cause) => requireLost(site, cause, file));
+    const owner = sealed && parseOwner(file, sealed);
+    if (owner?.ok) return owner.value;
+  }
 }

@@ -142,6 +142,7 @@ Deno.test("Status shows the identity and state of the replica, and how it sees i
     id: "r1",
     cluster: "stage",
     epoch: "e1",
+    format: 5,
     directory: "complete",
     version: "stage",
     ready: true,

@@ -69,6 +69,7 @@ export class Claims {
       ...sharedOf(config),
       isFromEnvironment: config.isFromEnvironment === true,
       local: config.local,
+      format: () => config.format,
       claim: () => {
         if (this.isRejected || peerRefusal !== undefined) return whereabouts;
         return { ...whereabouts, run_id: runId, uptime_ms: Math.round(nowMs() - startedMs) };

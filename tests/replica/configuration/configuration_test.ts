@@ -1,6 +1,6 @@
 /** Tests of `src/replica/configuration/`, with one replica: whom it believes, and when it votes, follows or leaves. @module */
 import { assert, assertEquals } from "@std/assert";
-import { FORMAT } from "../../../src/config/agreed.ts";
+import { FORMAT } from "../../../src/protocol/format.ts";
 import { FLOORS_KEY, groupKey } from "../../../src/placement/store_keys.ts";
 import { startKeysProblem, startProblem } from "../../../src/replica/configuration/stored.ts";
 import { known, LOST, MemberStage, STRONG, table, WENT_BACK } from "../../harness/member_stage.ts";

@@ -1,6 +1,6 @@
 /** The messages of failed requests name the condition that was not met, and do not contradict their own counts. @module */
 import { assertMatch } from "@std/assert";
-import { FORMAT } from "../../../src/config/agreed.ts";
+import { FORMAT } from "../../../src/protocol/format.ts";
 import { configOf, ReplicaStage } from "../../harness/replica_stage.ts";
 
 const SMALL = { memberCount: 3, settings: { request_timeout_ms: 500 } };
