@@ -86,7 +86,12 @@ export class DataFormat {
   sendable(effects: readonly Effect[]): readonly Effect[] {
     if (!effects.some(this.#isTooEarly)) return effects;
     mark("configuration: commands withheld from a peer with an older format");
-    return effects.filter((effect) => !this.#isTooEarly(effect));
+    return effects.flatMap((effect): Effect[] => {
+      if (effect.kind !== "send") return [effect];
+      const { envelope } = effect;
+      const to = envelope.to.filter((id) => !this.#withholds(id, envelope.message));
+      return to.length === 0 ? [] : [{ kind: "send", envelope: { ...envelope, to } }];
+    });
   }
 
   readonly #isTooEarly = (effect: Effect): boolean =>
