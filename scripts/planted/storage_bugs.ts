@@ -4,6 +4,7 @@ import type { Bug } from "./bug.ts";
 const ENGINE = "storage/engine.ts";
 const RECOVERY = "storage/recovery/recovery.ts";
 const ENTRIES = "storage/entries.ts";
+const MEMTABLE = "storage/memtable.ts";
 const FRAME = "storage/log/frame.ts";
 const APPLY = "    await synced;\n    this.#answer(batch, this.#merge(batch));\n";
 
@@ -208,6 +209,44 @@ export const STORAGE_BUGS = {
     judge: "simulator",
     test: "tests/replica/merkle/leaves_property_test.ts",
     testName: "no restart rebuilds them",
+  },
+  /** A key that is written again after its removal still counts as removed. */
+  rewritten_key_stays_deleted: {
+    changes: [{ file: MEMTABLE, find: " & ~IS_DELETED | IS_REWRITTEN", put: " | IS_REWRITTEN" }],
+    test: "tests/storage/memtable_property_test.ts",
+    testName: "while it repacks",
+  },
+  /** A new value is written over the old one, which a reader may still have. */
+  value_overwritten_in_place: {
+    changes: [{
+      file: MEMTABLE,
+      find: "    if (isAdded || packedLength > 0) {",
+      put: `if (!isAdded && packedLength > 0 && length === this.#rows[row + VALUE_LENGTH]) {
+  this.#chunkOf(row).bytes.set(value, this.#valueOffset(row));
+} else if (isAdded || packedLength > 0) {`,
+    }],
+    test: "tests/storage/memtable_property_test.ts",
+    testName: "while it repacks",
+  },
+  /** The hash table loses the newest row when it grows. */
+  rehash_loses_row: {
+    changes: [{
+      file: MEMTABLE,
+      find: "row < this.#rowsEnd; row += FIELD_COUNT",
+      put: "row < this.#rowsEnd - FIELD_COUNT; row += FIELD_COUNT",
+    }],
+    test: "tests/storage/memtable_property_test.ts",
+    testName: "while it repacks",
+  },
+  /** A key is sorted right after the previous one whenever it is greater. */
+  ascending_key_misplaced: {
+    changes: [{
+      file: "storage/sorted_rows.ts",
+      find: " && (next === undefined || !isBelow(next))",
+      put: "",
+    }],
+    test: "tests/storage/memtable_property_test.ts",
+    testName: "sorted on every scan",
   },
   write_into_gap_missed: {
     changes: [{ file: ENTRIES, find: "if (value !== undefined) this.#gaps.onSet(key);", put: "" }],

@@ -404,7 +404,7 @@ export class Run {
 function scenarioOf({ seed, replicas, kind }: Plan): Scenario {
   const spares = REPLICAS_MAX - replicas;
   // The memtable is tiny, so that a little load makes SSTables.
-  const settings = { value_bytes_max: 1024, segment_bytes: 65_536, store_memory_bytes: 131_072 };
+  const settings = { value_bytes_max: 1024, segment_bytes: 65_536, store_memory_bytes: 65_536 };
   const keyspace = { [KEYSPACE]: { keys: "text", ...KINDS[kind].table } };
   const scenario = parseScenario({
     name: "playground",

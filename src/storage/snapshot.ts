@@ -15,11 +15,6 @@ import type { Levels } from "./levels/levels.ts";
 import { Memtable } from "./memtable.ts";
 import type { ReadCounters, Table } from "./table/table.ts";
 
-/** Marks a key that the memtable did not have. Compared by identity. */
-const ABSENT = new Uint8Array();
-
-const IS_NEW = true;
-
 /** The sources of a snapshot, the newest first. */
 export interface SnapshotSources {
   readonly memtable: Memtable;
@@ -32,7 +27,7 @@ export class Snapshot implements StoreSnapshot {
   readonly #sources: SnapshotSources;
   readonly #counters: ReadCounters;
   readonly #onEnd: () => void;
-  /** The old values of keys that have changed in the memtable. */
+  /** The old values of keys that have changed in the memtable. A key that the memtable lacked is marked `isNew`. */
   readonly #changed = new Memtable();
 
   constructor(sources: SnapshotSources, counters: ReadCounters, onEnd: () => void) {
@@ -42,17 +37,18 @@ export class Snapshot implements StoreSnapshot {
   }
 
   /** Keeps the value of a key that is about to change in `memtable`. */
-  keep(memtable: Memtable, key: ByteString, value: Uint8Array | undefined): void {
-    if (memtable !== this.#sources.memtable || this.#changed.find(key) !== undefined) return;
-    this.#changed.add(key, value ?? ABSENT, IS_NEW);
+  keep(memtable: Memtable, key: ByteString): void {
+    if (memtable !== this.#sources.memtable || this.#changed.has(key)) return;
+    const value = memtable.get(key);
+    this.#changed.set(key, value ?? DELETED, value === undefined);
   }
 
   /**
-   * Called when `memtable` drops a key. Removes the key's `ABSENT` marker, if any. Why: otherwise each
-   * short-lived key would leave a marker in memory until the snapshot ends.
+   * Called when `memtable` drops a key. Forgets the key if it came after the snapshot. Why: otherwise each
+   * short-lived key would stay in memory until the snapshot ends.
    */
   forget(memtable: Memtable, key: ByteString): void {
-    if (memtable === this.#sources.memtable && this.#changed.get(key) === ABSENT) this.#changed.drop(key);
+    if (memtable === this.#sources.memtable && this.#changed.isNew(key)) this.#changed.drop(key);
   }
 
   /** The memory used by the saved old values. */
@@ -68,10 +64,9 @@ export class Snapshot implements StoreSnapshot {
   /** See `StoreReader`. Throws `CorruptionError`. */
   get(key: ByteString): Uint8Array | undefined {
     const { memtable, frozen, levels } = this.#sources;
-    const newest = this.#changed.get(key) ?? memtable.get(key);
-    const value = newest !== undefined && newest !== ABSENT
-      ? newest
-      : frozen?.get(key) ?? levels.get(key, this.#counters);
+    const changed = this.#changed;
+    const newest = changed.isNew(key) ? undefined : changed.get(key) ?? memtable.get(key);
+    const value = newest ?? frozen?.get(key) ?? levels.get(key, this.#counters);
     return value === DELETED ? undefined : value;
   }
 
@@ -82,8 +77,8 @@ export class Snapshot implements StoreSnapshot {
     const { begin } = range;
     const changed = this.#changed;
     const cursor = new MergeCursor([
-      new FilterCursor(changed.from(begin), ({ value }) => value !== ABSENT),
-      new FilterCursor(memtable.from(begin), ({ key }) => changed.find(key!) === undefined),
+      new FilterCursor(changed.from(begin), (key) => !changed.isNew(key)),
+      new FilterCursor(memtable.from(begin), (key) => !changed.has(key)),
       ...(frozen === undefined ? [] : [frozen.from(begin)]),
       ...levels.from(begin),
     ]);
@@ -99,9 +94,9 @@ export class Snapshot implements StoreSnapshot {
 /** The entries of a cursor for which `isShown` is true. */
 class FilterCursor implements Cursor {
   readonly #cursor: Cursor;
-  readonly #isShown: (cursor: Cursor) => boolean;
+  readonly #isShown: (key: ByteString) => boolean;
 
-  constructor(cursor: Cursor, isShown: (cursor: Cursor) => boolean) {
+  constructor(cursor: Cursor, isShown: (key: ByteString) => boolean) {
     this.#cursor = cursor;
     this.#isShown = isShown;
     this.#skip();
@@ -121,6 +116,6 @@ class FilterCursor implements Cursor {
   }
 
   #skip(): void {
-    while (this.#cursor.key !== undefined && !this.#isShown(this.#cursor)) this.#cursor.next();
+    while (this.#cursor.key !== undefined && !this.#isShown(this.#cursor.key)) this.#cursor.next();
   }
 }

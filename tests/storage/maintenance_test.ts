@@ -200,7 +200,7 @@ Deno.test("a removed key stays removed if an empty level lies between its tombst
 
 /** Counts the rests of a flush of twelve steps. A value of each given size is written in one of its first pauses. */
 async function restsOfFlush(valueSizes: readonly number[], { compacts = false } = {}): Promise<number> {
-  const store = await StoreUnderTest.opened({ segmentBytes: 2 ** 21, memoryBytes: 2 ** 22 });
+  const store = await StoreUnderTest.opened({ segmentBytes: 2 ** 21, memoryBytes: 2 ** 20 });
   const pause = store.disk.pause.bind(store.disk);
   let pauseCount = 0;
   let restCount = 0;

@@ -1,10 +1,13 @@
 /** Properties of `src/storage/memtable.ts`. @module */
-import { assertEquals } from "@std/assert";
-import { type ByteString, encodeText } from "../../src/base/bytes.ts";
+import { assert, assertEquals } from "@std/assert";
+import { type ByteString, decodeText, encodeText } from "../../src/base/bytes.ts";
 import { Random } from "../../src/base/random.ts";
 import { Entries } from "../../src/storage/entries.ts";
-import { ENTRY_MEMORY_BYTES } from "../../src/storage/memtable.ts";
+import { DELETED } from "../../src/storage/deleted.ts";
+import { Memtable } from "../../src/storage/memtable.ts";
 import { replaceMerge } from "./tested_store.ts";
+
+const IS_NEW = true;
 
 function drawKey(random: Random, lengthMax: number): ByteString {
   let key = "";
@@ -46,9 +49,9 @@ function check(seed: number): void {
       assertEquals(entries.scan(range), dumbScan(model, range), `seed ${seed}`);
     }
   }
-  let bytes = model.size * ENTRY_MEMORY_BYTES;
-  for (const [key, value] of model) bytes += key.length + value.length;
-  assertEquals(entries.memtableBytes, bytes, `seed ${seed}`);
+  const fresh = new Memtable();
+  for (const [key, value] of model) fresh.set(key, value, IS_NEW);
+  assertEquals(entries.memtableBytes, fresh.bytes, `seed ${seed}`);
 }
 
 function dumbScan(
@@ -75,4 +78,43 @@ function dumbScan(
 
 Deno.test("Entries in memory equal a map that is sorted on every scan", () => {
   for (let seed = 0; seed < 60; seed++) check(seed);
+});
+
+Deno.test("A memtable equals a map while it repacks, and no value that it has handed out changes", () => {
+  const random = new Random(1);
+  const memtable = new Memtable();
+  const model = new Map<ByteString, string | undefined>();
+  const handedOut: [Uint8Array, string | undefined][] = [];
+  const textOf = (value: Uint8Array) => value === DELETED ? undefined : decodeText(value);
+  for (let step = 0; step < 8000; step++) {
+    const key = `${"k".repeat(random.pick([1, 300]))}${random.below(300)}` as ByteString;
+    const old = memtable.get(key);
+    assert((old !== undefined) === model.has(key), `step ${step}`);
+    if (old !== undefined) handedOut.push([old, model.get(key)]);
+    if (random.chance(200)) {
+      memtable.drop(key);
+      model.delete(key);
+      continue;
+    }
+    const text = random.chance(100) ? undefined : "".padEnd(random.pick([0, 9, 256, 257]), `${step}.`);
+    memtable.set(key, text === undefined ? DELETED : encodeText(text), !IS_NEW);
+    model.set(key, text);
+  }
+  assert(handedOut.every(([value, text]) => textOf(value) === text));
+  assert(handedOut.every(([value]) => value.buffer.byteLength <= 32 * 1024));
+  const descending = [...memtable.before("l" as ByteString)].map(({ key, value }) => [key, textOf(value)]);
+  assertEquals(descending, [...model].sort(([a], [b]) => a < b ? 1 : -1));
+});
+
+Deno.test("A hot key and short-lived keys do not fill a memtable", () => {
+  const memtable = new Memtable();
+  const value = new Uint8Array(200);
+  memtable.set("hot" as ByteString, value, IS_NEW);
+  const { bytes } = memtable;
+  for (let i = 0; i < 5000; i++) {
+    memtable.set("hot" as ByteString, value, IS_NEW);
+    memtable.set(`brief${i}` as ByteString, value, IS_NEW);
+    memtable.drop(`brief${i}` as ByteString);
+    assert(memtable.bytes === bytes, `${memtable.bytes} bytes after ${i} rounds`);
+  }
 });

@@ -17,7 +17,7 @@ async function written(
   setUp: SetUp = {},
 ): Promise<{ store: StoreUnderTest; versions: Map<string, string[]> }> {
   const random = new Random(seed);
-  const store = await StoreUnderTest.opened({ seed, memoryBytes: 32 * 1024, ...setUp });
+  const store = await StoreUnderTest.opened({ seed, memoryBytes: 16 * 1024, ...setUp });
   const versions = new Map<string, string[]>();
   for (let i = 0; i < 500; i++) {
     const name = `k${String(random.below(KEY_COUNT)).padStart(3, "0")}`;

@@ -35,7 +35,7 @@ function expected(): [string, string][] {
   return [...held].sort(([a], [b]) => a < b ? -1 : 1);
 }
 
-for (const memoryBytes of [4 * 1024, 1024 * 1024]) {
+for (const memoryBytes of [1024, 1024 * 1024]) {
   Deno.test(`a power cut at any moment of the first start with format 1 loses nothing, with ${memoryBytes} bytes`, async () => {
     let isOpen = false;
     let tableCount = 0;
@@ -54,7 +54,7 @@ for (const memoryBytes of [4 * 1024, 1024 * 1024]) {
       assertEquals(store.get("k000"), "+!");
       void opening;
     }
-    assert(memoryBytes > 4 * 1024 || tableCount > 10, `${tableCount} tables`);
+    assert(memoryBytes > 1024 || tableCount > 10, `${tableCount} tables`);
   });
 }
 

@@ -26,7 +26,7 @@ function allOf(store: StoreReader, random: Random): [string, string][] {
 
 async function check(seed: number): Promise<void> {
   const random = new Random(seed);
-  const store = await StoreUnderTest.opened({ memoryBytes: 100_000, segmentBytes: 65_536 });
+  const store = await StoreUnderTest.opened({ memoryBytes: 60_000, segmentBytes: 65_536 });
   const model = new Map<string, string>();
   const taken: { readonly snapshot: StoreSnapshot; readonly expected: [string, string][] }[] = [];
   for (let step = 0; step < 60; step++) {

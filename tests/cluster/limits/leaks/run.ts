@@ -28,7 +28,7 @@ const GROWTH_BYTES_MIN = 400;
 const COUNTED = ["descriptors", "files"];
 
 /** Buffers with a fixed limit, which often grow for several rounds. A leaked connection or store shows in other fields. */
-const BUFFERS = /^(LineChannel\.#(output|buffer|received)|Memtable\.#\w+|Reclaimer\.#last)$/;
+const BUFFERS = /^(LineChannel\.#(output|buffer|received)|(Memtable|SortedRows)\.#\w+|Reclaimer\.#last)$/;
 
 let keyCount = 0;
 let failureCount = 0;
