@@ -178,9 +178,9 @@ export const STORAGE_BUGS = {
     test: "tests/storage/hazards_test.ts",
     testName: "a failed sync halts",
   },
-  /** The real disk skips the syncs that would run on the replica's own thread. */
+  /** The disk skips the syncs that would run on the replica's own thread. */
   small_commits_unsynced: {
-    changes: [{ file: "host/deno_disk.ts", find: "this.#file.syncDataSync();", put: "{}" }],
+    changes: [{ file: "storage/sync_pace.ts", find: "file.syncDataSync();", put: "" }],
     test: "tests/host/deno_disk_test.ts",
     testName: "each sync waits for the operating system",
   },

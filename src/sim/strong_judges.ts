@@ -7,7 +7,7 @@ import { Expiries } from "./calls/expiries.ts";
 import { untilLoss } from "./clients/carried_sessions.ts";
 import { CLIENT_STRIDE, requestOf, withOwnClients } from "./clients/record.ts";
 import { isRole } from "./faults/roles.ts";
-import type { Scenario, Step } from "./scenario/scenario.ts";
+import { mayExpire, type Scenario, type Step } from "./scenario/scenario.ts";
 
 /** The facts that the checkers of a strong keyspace need, but that its history does not record. */
 export interface StrongLoad {
@@ -89,7 +89,7 @@ function expiriesOf(
   operations: readonly Operation[],
   { steps, earlyMsMax, drift = 0 }: StrongLoad,
 ): Expiries {
-  const expiring = Map.groupBy(steps.filter(({ ttlMs }) => ttlMs > 0), ({ key }) => String(key));
+  const expiring = Map.groupBy(steps.filter(mayExpire), ({ key }) => String(key));
   const due = operations.filter(({ op, outcome }) => op !== "get" && outcome !== "fail").flatMap((put) => {
     const fitting = (expiring.get(put.key) ?? []).filter((step) => {
       const request = requestOf(step);

@@ -54,7 +54,7 @@ import type { Appended, Wal } from "./log/wal.ts";
 const FRAME_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Options of `Engine.open`. */
-export interface EngineOptions extends OpeningOptions, Pick<MaintenanceOptions, "scrubTicks"> {
+export interface EngineOptions extends OpeningOptions, Pick<MaintenanceOptions, "scrubTicks" | "baseBytes"> {
   /**
    * Called at most once: when the disk fails, a table is damaged, or an invariant is violated. The engine
    * then stops answering writes.

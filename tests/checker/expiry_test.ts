@@ -33,3 +33,11 @@ Deno.test("A get that may have missed the value for another reason shows no expi
   assertEquals(sentences([PUT, gone(500)], [{ replica: "r1", atMs: 200 }]), []);
   assertEquals(sentences([PUT, gone(200, { op: "delete" }), gone(500)]), []);
 });
+
+Deno.test("A renewed value may expire only by its latest TTL, unless the get may have missed the renewal", () => {
+  const renewal = { ...PUT, value: "y", version: { ...VERSION, stamp: 2 }, invokedMs: 900, endedMs: 910 };
+  assertMatch(sentences([PUT, renewal, gone(1200)])[0]!, /expired 700 ms early/);
+  assertEquals(sentences([PUT, renewal, gone(1700)]), []);
+  assertEquals(sentences([PUT, renewal, gone(1200, { required: 1, version: VERSION })]), []);
+  assertEquals(sentences([PUT, { ...renewal, outcome: "info", endedMs: Infinity }, gone(1200)]), []);
+});

@@ -2,7 +2,7 @@
 import type { MemberName } from "../../consensus/messages.ts";
 import type { Raft } from "../../consensus/raft.ts";
 import type { RaftObserver } from "../../consensus/raft_options.ts";
-import type { Command } from "../../messages/command.ts";
+import type { Command, CommandResult } from "../../messages/command.ts";
 import type { GroupBody } from "../../messages/group.ts";
 import type { MemberIdentity } from "./identity.ts";
 import type { AppliedState } from "./state/applied_state.ts";
@@ -20,6 +20,8 @@ export interface MemberObserver {
   onReceive(from: MemberName, body: GroupBody): void;
   /** Called after each event that Raft has handled, before its effects are carried out. */
   onHandled(): void;
+  /** Called after an entry has changed the state, before anything learns its outcome. */
+  onApplied(index: number, outcome: CommandResult | undefined): void;
   onSend(to: readonly MemberName[], body: GroupBody): void;
   /** Called when a linearizable read arrives. The result is called just before the read is answered from the state. */
   onRead(): (proof: "lease" | "round") => void;

@@ -145,6 +145,7 @@ export class WatchHistory {
 
   /** Begins a revision, which may have no changes. */
   begin(revision: number): void {
+    assert(revision >= this.#revision, "the revisions of a watch history never go back");
     this.#revision = revision;
   }
 

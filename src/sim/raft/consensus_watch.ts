@@ -20,6 +20,7 @@ import type { Machine } from "../../replica/runner.ts";
 import { replicaOf } from "../../replica/strong/member_names.ts";
 import type { GroupObserver } from "../../replica/strong/observer.ts";
 import { MemberWatch } from "./member_watch.ts";
+import { Replay } from "./replay.ts";
 import { type Report, StoredGroup } from "./stored_group.ts";
 import { VoterWatch } from "./voter_watch.ts";
 import type { GroupFacts } from "./watched.ts";
@@ -36,6 +37,7 @@ export interface StartedProcess {
   /** The stored vote on the configuration. */
   readonly vote: VoterState<Agreed>;
   readonly isOldCopy: boolean;
+  readonly isDamaged: () => boolean;
   /** Whether the start has `--restore` or `--accept-loss`. */
   readonly isRecovery: boolean;
   /** Whether a simulated operator has put back any directory so far. Perhaps no live peer can recognize it as old. */
@@ -83,6 +85,7 @@ export class ConsensusWatch {
             diskOf: (name) => this.#diskOf(replicaOf(name), keyspace),
             group: this.#factsOf(`${keyspace} ${member.identity.name[0]} ${member.identity.generation}`),
             mayBeForked: () => this.#oldCopies.size > 1 || hasOperatorGoneBack(),
+            isDamaged: started.isDamaged,
             now: () => stepNow,
             report: inKeyspace(keyspace, report),
           }),
@@ -143,7 +146,9 @@ export class ConsensusWatch {
   }
 
   #factsOf(group: string): GroupFacts {
-    if (!this.#groups.has(group)) this.#groups.set(group, { commit: 0, boundUntilMs: new Map() });
+    if (!this.#groups.has(group)) {
+      this.#groups.set(group, { commit: 0, boundUntilMs: new Map(), replay: new Replay() });
+    }
     return this.#groups.get(group)!;
   }
 }

@@ -1,16 +1,19 @@
 /** Passes the events of one `Raft` to its checks. @module */
 import type { MemberName } from "../../consensus/messages.ts";
+import type { CommandResult } from "../../messages/command.ts";
 import type { GroupBody } from "../../messages/group.ts";
 import type { MemberObserver } from "../../replica/strong/observer.ts";
 import { ElectionWatch } from "./election_watch.ts";
 import { LeaderWatch } from "./leader_watch.ts";
 import { LogWatch } from "./log_watch.ts";
+import { ReplayWatch } from "./replay_watch.ts";
 import type { Received, Watched } from "./watched.ts";
 
 export class MemberWatch implements MemberObserver {
   readonly #watched: Watched;
   readonly #election: ElectionWatch;
   readonly #log: LogWatch;
+  readonly #replay: ReplayWatch;
   #leader: LeaderWatch | undefined;
   #received: Received | undefined;
   #commit: number;
@@ -19,6 +22,7 @@ export class MemberWatch implements MemberObserver {
     this.#watched = watched;
     this.#election = new ElectionWatch(watched);
     this.#log = new LogWatch(watched);
+    this.#replay = new ReplayWatch(watched);
     this.#commit = watched.raft.commit;
   }
 
@@ -41,6 +45,11 @@ export class MemberWatch implements MemberObserver {
     if (raft.role !== "leader") this.#leader = undefined;
     if (raft.commit > this.#commit) group.commit = Math.max(group.commit, raft.commit);
     this.#commit = raft.commit;
+    this.#replay.onHandled();
+  }
+
+  onApplied(index: number, outcome: CommandResult | undefined): void {
+    this.#replay.onApplied(index, outcome);
   }
 
   onSend(to: readonly MemberName[], body: GroupBody): void {

@@ -5,6 +5,7 @@ import type { Command } from "../../messages/command.ts";
 import type { GroupBody } from "../../messages/group.ts";
 import type { Now } from "../../ports.ts";
 import type { ObservedMember } from "../../replica/strong/observer.ts";
+import type { Replay } from "./replay.ts";
 import type { Report, StoredGroup } from "./stored_group.ts";
 
 /** What outlasts the processes of one generation of a group. */
@@ -13,6 +14,7 @@ export interface GroupFacts {
   commit: number;
   /** When the last lease grant that each member has sent ends, on the monotonic clock of that member. */
   readonly boundUntilMs: Map<MemberName, number>;
+  readonly replay: Replay;
 }
 
 export interface Watched {
@@ -24,6 +26,8 @@ export interface Watched {
   readonly group: GroupFacts;
   /** Whether old copies may have formed a majority, so that the group may have lost committed entries. */
   readonly mayBeForked: () => boolean;
+  /** Whether a read of the store may run into damage, which the replica must find by itself. */
+  readonly isDamaged: () => boolean;
   readonly now: () => Now;
   readonly report: Report;
 }

@@ -186,8 +186,8 @@ const NETWORK: Shape<NetworkProfile> = {
 };
 
 /**
- * The kind of `piece_bytes`. It has a minimum, because the first piece of a segment must hold the file's
- * header.
+ * The kind of `piece_bytes` and `memtable_bytes`. It has a minimum, because the first piece of a segment must hold the
+ * file's header.
  */
 const PIECE_BYTES: FieldKind<number> = {
   is: (value): value is number => WHOLE.is(value) && value >= 512 && value <= 1_048_576,
@@ -203,6 +203,8 @@ const DISK: Shape<DiskProfile> = {
     shortWritesPerMille: PER_MILLE,
     pieceBytes: PIECE_BYTES,
     birthTimes: FLAG,
+    blockingSyncs: FLAG,
+    memtableBytes: PIECE_BYTES,
   },
   defaults: {
     syncFirstMs: 1,
@@ -211,6 +213,8 @@ const DISK: Shape<DiskProfile> = {
     shortWritesPerMille: 0,
     pieceBytes: undefined,
     birthTimes: undefined,
+    blockingSyncs: undefined,
+    memtableBytes: undefined,
   },
 };
 

@@ -16,9 +16,11 @@ import { withFailFast, withOutage } from "./draw_outage.ts";
 import { withPieces } from "./draw_pieces.ts";
 import { withUpdates } from "./draw_updates.ts";
 import { withBusyProgram } from "./draw_programs.ts";
+import { withLastingTtls, withRenewals } from "./draw_renewals.ts";
 import { drawAbsence, drawCrowded, drawLasting } from "./draw_room.ts";
 import { withScans } from "./draw_scans.ts";
 import { withRestarts, withSomeKillsClean } from "./draw_stops.ts";
+import { withSmallStores } from "./draw_stores.ts";
 import { drawWithOptions } from "./draw_traits.ts";
 import type { Scenario } from "./scenario.ts";
 
@@ -104,14 +106,14 @@ function drawAnyKind(seed: number, given: DrawOptions): Scenario {
   if (given.mode === "strong" && !given.faults) return withElections(drawWithOptions(seed, given), 1000);
   if (Object.keys(given).length > 0) return drawWithOptions(seed, given);
   const kind = KINDS.find(({ stream, perMille }) => Random.of(seed, stream).chance(perMille));
-  return kind === undefined ? drawOrdinary(seed) : kind.draw(seed);
+  return withSmallStores(withLastingTtls(kind === undefined ? drawOrdinary(seed) : kind.draw(seed)));
 }
 
 function drawOrdinary(seed: number): Scenario {
   const scenario = withSomeKillsClean(drawWithOptions(seed, {}, { stepFactor: stepFactorOf(seed) }));
   const isBusy = scenario.clients.library && Random.of(seed, "busy").chance(BUSY_PER_MILLE);
   if (isBusy) return withBusyProgram(scenario);
-  return withElections(withScans(withPieces(scenario)), ELECTIONS_PER_MILLE);
+  return withRenewals(withElections(withScans(withPieces(scenario)), ELECTIONS_PER_MILLE));
 }
 
 /**

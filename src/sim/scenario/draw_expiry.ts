@@ -37,7 +37,7 @@ const STRONG_PER_MILLE = 500;
 const ALONE_PER_MILLE = 400;
 
 /** A keyspace whose values expire. */
-interface Expiring {
+export interface Expiring {
   readonly name: string;
   readonly table: Readonly<Record<string, unknown>>;
   readonly levels: readonly Level[];
@@ -84,7 +84,7 @@ export function withExpiry(scenario: Scenario, kinds: readonly Drawn[]): Scenari
  * The eventual keyspace whose values expire. It has anti-entropy only if `main` has it too, because
  * anti-entropy passes make a run slow.
  */
-function cacheOf({ cluster }: Scenario): Expiring {
+export function cacheOf({ cluster }: Scenario): Expiring {
   const config = configOf(cluster);
   const antiEntropy = config.ok && config.value.keyspaces.get("main")!.antiEntropy;
   const table = { keys: "text", replication: 3, anti_entropy: antiEntropy };

@@ -27,7 +27,7 @@ import {
   type KnownWrite,
   type Writer,
 } from "./disk_watch.ts";
-import { EVERYTHING } from "./sim_store.ts";
+import { EVERYTHING } from "./store_model.ts";
 import type { SimWorld } from "./sim_world.ts";
 
 /** After each turn, the process is asked about at most this many of the writes that its disk lacks. */

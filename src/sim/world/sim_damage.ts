@@ -10,6 +10,10 @@ export class SimDamage {
   /** Tables in which the replica has detected damage. These tables are replaced at the next startup. */
   readonly noticed: string[] = [];
 
+  get isEmpty(): boolean {
+    return this.#files.size === 0;
+  }
+
   /** Records a damaged file. */
   on(file: string): void {
     this.#files.add(file);

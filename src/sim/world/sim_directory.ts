@@ -14,6 +14,7 @@ import { SimDamage } from "./sim_damage.ts";
 import { SimDisk } from "./sim_disk.ts";
 import type { Shown } from "./sim_store.ts";
 import type { SimWorld } from "./sim_world.ts";
+import type { ExpectedEntries } from "./store_model.ts";
 import { WanderingDelay } from "./wandering_delay.ts";
 
 /** The options of a directory. */
@@ -30,6 +31,8 @@ export interface SimDirectoryOptions {
 
 /** The data directory of one replica, which outlives its processes. */
 export class SimDirectory {
+  /** The entries that the next start must find; undefined if they are unknown, as after a loss of data. */
+  expected: ExpectedEntries | undefined;
   readonly #id: ReplicaId;
   readonly #options: SimDirectoryOptions;
   readonly #world: SimWorld;
@@ -60,13 +63,17 @@ export class SimDirectory {
     return this.#isOldCopy ? 0 : this.#diskCount;
   }
 
+  get profile(): DiskProfile {
+    return this.#options.profile;
+  }
+
   get damage(): SimDamage {
     return this.#damage;
   }
 
   /** Whether a file is damaged, and the replica has not found the damage yet. */
   get hasHiddenDamage(): boolean {
-    return this.#damage.isHiddenIn(this.#disk.names());
+    return !this.#damage.isEmpty && this.#damage.isHiddenIn(this.#disk.names());
   }
 
   /** The versions that the store has returned from this directory, with which `SimStore` detects regressions. */
@@ -113,6 +120,7 @@ export class SimDirectory {
     this.#disk = this.newDisk();
     this.#damage = new SimDamage();
     this.#shown = new Map();
+    this.expected = undefined;
     this.#backup = this.#restoring = undefined;
     this.#isOldCopy = this.#wasOutside = false;
     this.#world.disks?.onLoss(this.#id, "wipe");
@@ -122,6 +130,7 @@ export class SimDirectory {
   exchange(disk: SimDisk): void {
     this.#world.disks?.onLoss(this.#id, disk.names().length > 0 ? "old copy" : "wipe");
     this.#disk = disk;
+    this.expected = undefined;
     this.#shown = new Map();
   }
 
@@ -136,7 +145,9 @@ export class SimDirectory {
 
   /** Forgets what the store has shown of keys that it has lost with a damaged table. */
   forgetShown(lost: readonly KeyRange[]): void {
-    if (lost.length > 0) this.#world.disks?.onLoss(this.#id, "damage");
+    if (lost.length === 0) return;
+    this.#world.disks?.onLoss(this.#id, "damage");
+    this.expected = undefined;
     for (const key of this.#shown.keys()) {
       if (lost.some(({ begin, end }) => key >= begin && key < end)) this.#shown.delete(key);
     }
@@ -212,7 +223,8 @@ export class SimDirectory {
       onUse,
       onSync: this.#options.onSync,
       onPiece: this.#options.onPiece,
-      onRetry: () => this.#world.breakInvariant(this.#id, "a failed sync is not repeated"),
+      onBroken: (invariant) => this.#world.breakInvariant(this.#id, invariant),
+      blockingSyncs: this.#options.profile.blockingSyncs,
       pieceBytes: this.#options.profile.pieceBytes,
       nowMs: this.#options.profile.birthTimes ? () => queue.nowMs : undefined,
       onRead: (bytes) => this.#options.reads.onRead(bytes),

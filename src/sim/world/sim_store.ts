@@ -1,19 +1,12 @@
 /** Wraps the store in simulations, and reports any key that reverts to an older version. @module */
 import type { ByteString } from "../../base/bytes.ts";
-import type {
-  CompactResult,
-  EntryRange,
-  Store,
-  StoreChange,
-  StoreResult,
-  StoreView,
-  StoreWrite,
-} from "../../ports.ts";
+import type { CompactResult, Store, StoreChange, StoreResult, StoreView, StoreWrite } from "../../ports.ts";
 import { isDrop } from "../../replica/configuration/surplus.ts";
 import { isCollect } from "../../replica/tombstones/collect_record.ts";
 import { firstDot } from "../../versions/record.ts";
 import { compareVersions } from "../../versions/version.ts";
 import type { EventQueue } from "./event_queue.ts";
+import type { StoreModel } from "./store_model.ts";
 
 /** For each store key, the last version that the store has returned from this data directory. */
 export type Shown = Map<ByteString, ShownVersion>;
@@ -42,6 +35,8 @@ export class SimStore implements Store {
   readonly #shown: Shown;
   readonly #isLogged: (key: ByteString) => boolean;
   readonly #onStored: OnStored | undefined;
+  /** Must be told of every write, also of one that bypasses the WAL. */
+  readonly #model: StoreModel | undefined;
   #hasApplies = false;
   /** Keys that are being removed. */
   readonly #collecting = new Set<ByteString>();
@@ -62,7 +57,9 @@ export class SimStore implements Store {
     /** Whether a key belongs to a strong keyspace. */
     readonly isLogged: (key: ByteString) => boolean;
     readonly onStored?: OnStored;
+    readonly model?: StoreModel | undefined;
   }) {
+    this.#model = options.model;
     this.#onStored = options.onStored;
     this.#store = options.store;
     this.#queue = options.queue;
@@ -78,14 +75,19 @@ export class SimStore implements Store {
     return {
       get: (key) => {
         const value = reader.get(key);
-        if (!this.#isReporting) this.#judge(key, value);
+        if (this.#isReporting || !this.#isAlive()) return value;
+        this.#judge(key, value);
+        this.#model?.onRead(key, value);
         return value;
       },
       get entryBytesMax(): number | undefined {
         return reader.entryBytesMax;
       },
       scan: (range) => reader.scan(range),
-      snapshot: () => reader.snapshot(),
+      snapshot: () => {
+        const snapshot = reader.snapshot();
+        return this.#model?.watching(snapshot) ?? snapshot;
+      },
     };
   }
 
@@ -93,8 +95,10 @@ export class SimStore implements Store {
     this.#hasApplies = true;
     const removals = writes.filter(({ key, value }) => key[0] === "d" && (isCollect(value) || isDrop(value)));
     for (const { key } of removals) this.#onCollect(key);
+    this.#model?.onQueued(writes);
     this.#store.apply(writes, (result) => {
       if (!this.#isAlive()) return;
+      this.#model?.onAnswered(writes, result);
       // Remove the keys from `#collecting` only in the callback of the removal itself. An earlier write of the
       // same key may be in the same commit, and its callback then runs first.
       for (const { key } of removals) this.#collecting.delete(key);
@@ -164,11 +168,3 @@ export class SimStore implements Store {
     if (before) this.#shown.set(key, { ...before, mayBeCollected: true });
   }
 }
-
-/** The range of all entries in a store. */
-export const EVERYTHING: EntryRange = {
-  begin: "" as ByteString,
-  end: "\xff" as ByteString,
-  countMax: 1_000_000,
-  bytesMax: 1 << 30,
-};

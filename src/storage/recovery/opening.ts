@@ -47,6 +47,8 @@ export interface OpeningOptions {
   readonly isRewritten?: boolean;
   /** Memory for memtables and caches. */
   readonly memoryBytes: number;
+  /** See `EntriesOptions`. */
+  readonly gapKeysMin?: number;
   /** Size of the bloom filters, in bits per key. */
   readonly bitsPerKey: number;
   /** Tables that are known to be damaged. */

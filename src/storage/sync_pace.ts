@@ -19,12 +19,32 @@ const STALL_MS = 20;
 /** A slow disk is tested again with a blocking sync after this many small syncs on another thread. */
 const TEST_INTERVAL = 200;
 
+/** The two ways in which the operating system syncs a file. */
+export interface SystemFile {
+  syncData(): Promise<void>;
+  syncDataSync(): void;
+}
+
 /** Tracks whether the syncs of one disk are fast or slow. */
 export class SyncPace {
+  readonly #nowMs: () => number;
   /** The number of slow syncs that count against the disk. A fast sync resets the count. */
   #slowCount = 0;
   /** The number of small syncs that must still run on another thread before the disk is tested again. */
   #restCount = 0;
+
+  constructor(nowMs: () => number) {
+    this.#nowMs = nowMs;
+  }
+
+  /** Syncs a file with this many unsynced bytes. Returns a promise if the sync runs on another thread. */
+  sync(file: SystemFile, bytes: number): Promise<void> | undefined {
+    if (!this.mayBlock(bytes)) return file.syncData();
+    const beganMs = this.#nowMs();
+    file.syncDataSync();
+    this.onBlocked(this.#nowMs() - beganMs);
+    return undefined;
+  }
 
   /** Whether the next sync, of this number of bytes, may block the replica. */
   mayBlock(bytes: number): boolean {

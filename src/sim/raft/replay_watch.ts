@@ -1,0 +1,77 @@
+/**
+ * Compares the state of one member with a replay of the committed entries (`replay.ts`): the keys of each entry that it
+ * applies, and all keys after a start, after a snapshot, and from time to time.
+ * @module
+ */
+import type { CommandResult, StoredValue } from "../../messages/command.ts";
+import type { WireKey } from "../../protocol/request.ts";
+import type { Watched } from "./watched.ts";
+
+/** All keys are compared once in this many entries, or in as many entries as there are keys if that is more. */
+const ENTRIES_PER_COMPARISON = 64;
+
+export class ReplayWatch {
+  readonly #watched: Watched;
+  /** The state whose keys were last compared. A snapshot replaces the object. */
+  #compared: object | undefined;
+  #dueIndex = 0;
+
+  constructor(watched: Watched) {
+    this.#watched = watched;
+  }
+
+  onApplied(index: number, outcome: CommandResult | undefined): void {
+    const { raft, group: { replay }, mayBeForked, report } = this.#watched;
+    if (mayBeForked()) return;
+    // The replay stays behind for good if no observer has seen an entry, as in a group after a forced recovery.
+    if (index === replay.nextIndex) replay.add(raft.log.entryAt(index), outcome);
+    const entry = replay.entryAt(index);
+    if (entry === undefined) return;
+    if (entry.isMet !== undefined && entry.isMet !== isMetIn(outcome)) {
+      report("a command has the outcome that a replay of the log gives", `entry ${index}, ${outcome?.kind}`);
+    }
+    this.#compare(index, entry.keys);
+  }
+
+  onHandled(): void {
+    const { member, group: { replay }, mayBeForked } = this.#watched;
+    const { state, index, isIncomplete } = member.applied;
+    if (isIncomplete || member.isReplacing) return;
+    if (state === this.#compared && index < this.#dueIndex) return;
+    if (replay.entryAt(index) === undefined || mayBeForked()) return;
+    const keys = replay.keys();
+    this.#compared = state;
+    this.#dueIndex = index + Math.max(ENTRIES_PER_COMPARISON, keys.length);
+    this.#compare(index, keys);
+  }
+
+  #compare(index: number, keys: readonly WireKey[]): void {
+    const { member, group: { replay }, isDamaged, report } = this.#watched;
+    if (isDamaged()) return;
+    const { state } = member.applied;
+    const { size, hash } = state;
+    const entry = replay.entryAt(index)!;
+    const wrong = keys.find((key) => !isSame(state.get(key), replay.valueAt(index, key)));
+    if (wrong !== undefined) {
+      report("a state equals a replay of the log", `entry ${index}, key ${JSON.stringify(wrong)}`);
+    }
+    if (size !== undefined && size !== entry.size) {
+      report("a state counts its keys", `entry ${index}, ${size} instead of ${entry.size}`);
+    }
+    // The hash also covers the clients with exactly-once writes, and their outcomes.
+    entry.hash ??= hash;
+    if (hash !== undefined && hash !== entry.hash) {
+      report("the states at one entry have one hash", `entry ${index}`);
+    }
+  }
+}
+
+function isMetIn(outcome: CommandResult | undefined): boolean {
+  return outcome?.kind === "transacted" ? outcome.succeeded : outcome?.kind !== "conflict";
+}
+
+function isSame(one: StoredValue | undefined, other: StoredValue | undefined): boolean {
+  if (one === undefined || other === undefined) return one === other;
+  return one.value === other.value && one.stamp === other.stamp && one.origin === other.origin &&
+    one.expires === other.expires;
+}
