@@ -1,6 +1,7 @@
 /**
  * Deletes all keys of a range, for the library, HTTP and the command line. In a strong keyspace many keys share a
- * transaction; in an eventual one, each key has its own request.
+ * transaction. In an eventual one each key has its own delete, and the sender joins those that start together
+ * (`library/joining.ts`).
  * @module
  */
 import { utf8Length } from "../base/bytes.ts";
@@ -44,7 +45,7 @@ export interface Deletion {
 
 const CONCURRENCY = 256;
 
-/** A key costs less in a transaction, so this many times as many keys may be deleted together. */
+/** A key costs less in a shared request, so this many times as many keys may be deleted together. */
 const JOINED_TIMES = 4;
 
 /** The keys of one transaction take at most this many bytes as JSON, so that it fits into any `line_bytes_max`. */
@@ -133,7 +134,7 @@ async function* portions(
   // ahead.
   const aheadBytes = (): number => AHEAD_BYTES_MAX * concurrency() / CONCURRENCY;
   for await (const keys of existingKeys(deleter.send, range, { first, aheadBytes })) {
-    while (keys.length > 0) yield keys.splice(0, concurrency() * Math.min(JOINED_TIMES, deletes.keysMax));
+    while (keys.length > 0) yield keys.splice(0, concurrency() * deletes.times);
   }
 }
 
@@ -155,7 +156,9 @@ async function firstPage(send: SendScan, range: Range): Promise<RangePage> {
 /** Deletes keys with as few requests as the keyspace accepts. */
 class KeyDeletes {
   /** The most keys in one request. It falls when a transaction is refused. */
-  keysMax: number;
+  #keysMax: number;
+  /** Whether the last receipt had no context and no session, and so shows that the deletes can be joined. */
+  #isPlain = false;
   readonly #deleter: Deleter;
   readonly #level: Level;
 
@@ -164,12 +167,17 @@ class KeyDeletes {
     this.#level = level;
     // Only a strong keyspace accepts the level `LINEARIZABLE`.
     const canJoin = level === "LINEARIZABLE" && deleter.transact !== undefined;
-    this.keysMax = canJoin ? TRANSACTION_PARTS_MAX : 1;
+    this.#keysMax = canJoin ? TRANSACTION_PARTS_MAX : 1;
+  }
+
+  /** By how much to multiply the number of keys that are deleted together. */
+  get times(): number {
+    return this.#isPlain ? JOINED_TIMES : Math.min(JOINED_TIMES, this.#keysMax);
   }
 
   /** Sends all requests at once. Resolves to one failure for each key that is not known to be deleted. */
   async run(keys: readonly WireKey[]): Promise<Failure[]> {
-    return (await Promise.all(partsOf(keys, this.keysMax).map((part) => this.#runPart(part)))).flat();
+    return (await Promise.all(partsOf(keys, this.#keysMax).map((part) => this.#runPart(part)))).flat();
   }
 
   async #runPart(keys: readonly WireKey[]): Promise<Failure[]> {
@@ -187,7 +195,8 @@ class KeyDeletes {
 
   async #delete(key: WireKey): Promise<true> {
     const level = this.#level;
-    const { superseded_by: later } = await this.#deleter.delete(key, { level });
+    const { superseded_by: later, context, session } = await this.#deleter.delete(key, { level });
+    this.#isPlain = level !== "LINEARIZABLE" && context === undefined && session === undefined;
     // The delete has lost to a version from a clock that is ahead. Delete again, in a session that has seen that
     // version, which gives the second delete a later stamp.
     if (later) {
@@ -204,7 +213,7 @@ class KeyDeletes {
     } catch (error) {
       if (!(error instanceof QuartetError) || !isDefinite(error.failure)) throw error;
       if (error.code !== "too_large") throw error;
-      this.keysMax = Math.min(this.keysMax, Math.ceil(keys.length / 2));
+      this.#keysMax = Math.min(this.#keysMax, Math.ceil(keys.length / 2));
       return false;
     }
   }
@@ -212,6 +221,7 @@ class KeyDeletes {
 
 /** Splits keys into the lists that share a request. */
 function partsOf(keys: readonly WireKey[], keysMax: number): WireKey[][] {
+  if (keysMax === 1) return keys.map((key) => [key]);
   const parts: WireKey[][] = [];
   let bytes = 0;
   for (const key of keys) {

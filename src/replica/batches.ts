@@ -1,7 +1,7 @@
 /**
  * Handles `put_many` and `get_many`. The keyspace and the level of a batch are checked once, and its entries then go
  * straight to the write batches, the store or the peers. An entry that cannot take this fast path, for example
- * because it is invalid or needs another coordinator, is handled as a separate `put` or `get`.
+ * because it is invalid or needs another coordinator, is handled as a separate `put`, `delete` or `get`.
  * @module
  */
 import { fail, ok, type Result } from "../base/failure.ts";
@@ -15,6 +15,7 @@ import type { GetManyRequest, KeyRequest, PutManyRequest, RequestId } from "../p
 import { type VersionName, versionName } from "../protocol/version_name.ts";
 import type { Versions } from "../versions/resolve.ts";
 import type { Core } from "./core/core.ts";
+import type { Measure } from "./core/request_meter.ts";
 import { JoinedReads } from "./eventual/joined_reads.ts";
 import { PutBatch } from "./eventual/put_batch.ts";
 import type { Reads } from "./eventual/reads.ts";
@@ -68,14 +69,15 @@ export class Batches {
     // Only small values take the fast path. A UTF-16 code unit takes at most three bytes in UTF-8, so a value of up
     // to `charsMax` units is within the size limit, and need not be measured.
     const charsMax = Math.min(SMALL_VALUE_BYTES, config.settings.valueBytesMax / 3);
-    const start = writes.starter(entries.reduce((sum, [, value]) => sum + value.length, 0));
-    const measure = unit && queue.meter.measure("put", unit.level, queue.now.monotonicMs, unit.keyspace.name);
-    let count = 0;
+    const start = writes.starter(entries.reduce((sum, [, value = ""]) => sum + value.length, 0));
+    const measures: { put?: Measure; delete?: Measure } = {};
+    const counts = { put: 0, delete: 0 };
     for (let at = 0; at < entries.length; at++) {
       const [given, value, ttlMs] = entries[at]!;
-      const key = value.length <= charsMax && value.isWellFormed()
-        ? unit?.keyspace.parseKey(given)
-        : undefined;
+      const op = value === undefined ? "delete" : "put";
+      const isSmall = value === undefined || (value.length <= charsMax && value.isWellFormed());
+      const key = isSmall ? unit?.keyspace.parseKey(given) : undefined;
+      measures[op] ??= unit && queue.meter.measure(op, unit.level, queue.now.monotonicMs, unit.keyspace.name);
       const isStarted = key?.ok && start({
         id,
         keyspace: unit!.keyspace,
@@ -86,15 +88,13 @@ export class Batches {
         level: unit!.level,
         trace: undefined,
         causal: WITHOUT_TOKENS,
-        entry: { putMany: batch, at, measure: measure! },
+        entry: { putMany: batch, at, measure: measures[op]! },
       });
-      if (isStarted) count++;
+      if (isStarted) counts[op]++;
       else {
         alone(batch.idOf(at), {
-          op: "put",
+          ...value === undefined ? { op: "delete" } : { op: "put", value, ttl_ms: ttlMs },
           key: given,
-          value,
-          ttl_ms: ttlMs,
           keyspace: request.keyspace,
           level: request.level,
           after_stamp,
@@ -102,9 +102,12 @@ export class Batches {
         });
       }
     }
+    const count = counts.put + counts.delete;
     if (count < entries.length) mark("batches: a put of a batch handled alone");
+    if (counts.delete > 0) mark("batches: deletes on the fast path");
     queue.meter.onBegun(count);
-    counters.add("puts", count);
+    counters.add("puts", counts.put);
+    counters.add("deletes", counts.delete);
     counters.add("coordinated", count);
   }
 

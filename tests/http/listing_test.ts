@@ -156,3 +156,22 @@ Deno.test("A delete by prefix joins strong keys in a transaction, also if memory
     assertEquals((await http.ask("GET", path)).json.entries.length, 1);
   }
 });
+
+Deno.test("A delete by prefix joins eventual keys, also with siblings, but not in a session", async () => {
+  const path = "/v1/keyspaces/more/keys";
+  const cases = [
+    [false, "", "scan put_many"],
+    [false, "&session=", "scan delete delete"],
+    [true, "", "scan put_many get get delete delete"],
+  ] as const;
+  for (const [siblings, query, ops] of cases) {
+    const http = new StagedApi({ others: { more: { keys: "text", replication: 1, siblings } } });
+    for (const key of ["a1", "a1", "a2", "b"]) {
+      await http.ask("PUT", `${path}/${key}`, { body: { value: "v" } });
+    }
+    http.requests.length = 0;
+    assertEquals((await http.ask("DELETE", `${path}?prefix=a&level=ONE${query}`)).json.deleted, 2);
+    assertEquals(http.requests.map(({ op }) => op).join(" "), ops);
+    assertEquals((await http.ask("GET", path)).json.entries.length, 1);
+  }
+});

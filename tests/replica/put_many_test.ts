@@ -1,8 +1,8 @@
 /** Tests of the request `put_many`, from its line to its answer. @module */
-import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { assert, assertArrayIncludes, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { PUT_MANY_MAX } from "../../src/protocol/limits.ts";
 import { wholeAnswers } from "../../src/protocol/put_answers.ts";
-import type { Request } from "../../src/protocol/request.ts";
+import type { PutManyRequest, Request } from "../../src/protocol/request.ts";
 import { decodeReply, encodeReply } from "../../src/transport/codec/reply.ts";
 import { type ParsedRequest, parseRequestLine } from "../../src/transport/codec/request.ts";
 import { ReplicaStage } from "../harness/replica_stage.ts";
@@ -63,6 +63,8 @@ Deno.test("A malformed put_many is refused as a whole, and the message names the
     [{ entries: Array(PUT_MANY_MAX + 1).fill(["a", "1"]) }, `1 to ${PUT_MANY_MAX} pairs`],
     [{ entries: [["a", "1"], ["b", 2]] }, "entries[1]"],
     [{ entries: [["a", "\ud800"]] }, "entries[0]"],
+    [{ entries: [["a", null]] }, "entries[0]"],
+    [{ entries: [[]] }, "entries[0]"],
     [{ entries: [["a", "1", 0]] }, "entries[0]"],
     [{ entries, level: "SOME" }, "level"],
     [{ entries, ttl_ms: 60_000 }, "ttl_ms"],
@@ -82,4 +84,40 @@ Deno.test("The puts of a put_many share one write batch if their keys have the s
   stage.request({ op: "put_many", entries: Array.from({ length: 50 }, (_, at) => [`k${at}`, "v"]) });
   const sent = stage.takeSent("write").filter(({ to }) => to === "r2");
   assertEquals(sent.map(({ message }) => message.entries.length), [50]);
+});
+
+/** Sends a `put_many`, and returns the outcome of each entry. */
+function outcomesOf(stage: ReplicaStage, entries: PutManyRequest["entries"], more = {}): string[] {
+  const request = parsed({ entries, ...more });
+  assert(request.isRequest);
+  const id = stage.request(request.request);
+  stage.tick(100);
+  const result = stage.reply(id);
+  assert(result?.ok && result.value.kind === "answers", stage.outcome(id));
+  return wholeAnswers(result.value.answers).map((answer) => {
+    if (!answer.ok) return answer.failure.code;
+    return "receipt" in answer.value && answer.value.receipt.created ? "created" : "written";
+  });
+}
+
+const ALONE = { memberCount: 1, main: { replication: 1 } };
+
+Deno.test("An entry of put_many that has only a key deletes that key, in the order of the entries", () => {
+  const stage = ReplicaStage.whole(ALONE);
+  assertEquals(outcomesOf(stage, [[1, "a"], [2], [1], [3], [3, "b"], [300]]), [
+    ...["created", "written", "written", "written", "created", "key_out_of_range"],
+  ]);
+  assertMatch(stage.outcome(stage.get(1)), /^not_found/);
+  assertMatch(stage.outcome(stage.get(3)), /^value b/);
+  const counts = stage.metrics().counts.map(({ op, outcome, count }) => `${op} ${outcome} ${count}`);
+  assertArrayIncludes(counts, ["put ok 2", "delete ok 3"]);
+  assertEquals(outcomesOf(stage, [[3], [4]], { deadline_stamp: 1 }), ["timeout", "timeout"]);
+});
+
+Deno.test("A replica without memory for puts admits the deletes of a put_many, and only those", () => {
+  const stage = ReplicaStage.whole(ALONE);
+  stage.put(1, "a");
+  stage.memory = { kind: "memory", usedBytes: 710 * 2 ** 20, limitBytes: 1000 * 2 ** 20 };
+  stage.tick(50);
+  assertEquals(outcomesOf(stage, [[1], [2, "b"], [3]]), ["written", "memory_full", "written"]);
 });

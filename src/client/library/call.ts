@@ -417,6 +417,7 @@ export class Call {
     this.request = request;
     this.isWrite = isWrite(request);
     this.#done = done;
+    this.isAlone = true;
     this.execution = undefined;
     this.failedCount = 0;
     this.lastFailure = undefined;

@@ -1,6 +1,6 @@
 /**
  * The rule for joining concurrent requests into one, which the library and HTTP batches share. Puts share a transaction
- * in a strong keyspace, and a `put_many` in an eventual one.
+ * in a strong keyspace, and a `put_many` in an eventual one, where deletes join them.
  * @module
  */
 import { type Level, LEVELS } from "../../protocol/level.ts";
@@ -16,31 +16,34 @@ const VALUE_CHARS_MAX = 4096;
 /** Maximum total length of the values in a shared request. */
 export const JOINED_CHARS_MAX = SMALL_VALUE_BYTES;
 
-export type PutRequest = Extract<KeyRequest, { op: "put" }>;
+/** A put or a delete. */
+export type PutRequest = KeyRequest & { readonly op: "put" | "delete" };
 
 /**
  * Whether a request may ever be joined with others. One with an invalid key, value or level may not, because it would
  * make them all fail.
  */
 export function isJoinable(request: Request): boolean {
-  if (request.op !== "get" && request.op !== "put") return false;
+  if (request.op !== "get" && request.op !== "put" && request.op !== "delete") return false;
   const { key, level, session, trace } = request;
   if (session !== undefined || trace) return false;
   if (level !== undefined && !LEVELS.includes(level)) return false;
   if (!isShortText(key, KEY_CHARS_MAX) || key === "") return false;
-  if (request.op !== "put") return true;
-  const { value, ttl_ms, context, expect, once } = request;
+  if (request.op === "get") return true;
+  const { context, expect, once } = request;
   if (expect !== undefined || context !== undefined || once !== undefined) return false;
+  if (request.op !== "put") return true;
+  const { value, ttl_ms } = request;
   return isShortText(value, VALUE_CHARS_MAX) && (ttl_ms === undefined || isTtl(ttl_ms));
 }
 
-/** The kind of request that a joinable put can share in a keyspace of this mode; undefined if it must be sent alone. */
+/** The kind of request that a joinable write can share in a keyspace of this mode; undefined if it must be sent alone. */
 export function putOpOf(
-  { level }: PutRequest,
+  { op, level }: PutRequest,
   mode: "strong" | "eventual" | undefined,
 ): "txn" | "put_many" | undefined {
   // Send a put that names its level alone, because a transaction cannot carry a consistency level.
-  if (mode === "strong") return level === undefined ? "txn" : undefined;
+  if (mode === "strong") return op === "put" && level === undefined ? "txn" : undefined;
   return mode === "eventual" ? "put_many" : undefined;
 }
 
@@ -49,7 +52,7 @@ export function transactionOf(requests: readonly KeyRequest[]): Request {
   return { op: "txn", keyspace: requests[0]!.keyspace, if: [], then: requests.map(operationOf), else: [] };
 }
 
-/** The `put_many` for puts of one keyspace. */
+/** The `put_many` for writes of one keyspace. */
 export function putManyOf(puts: readonly PutRequest[], level: Level | undefined): Request {
   return { op: "put_many", keyspace: puts[0]!.keyspace, entries: puts.map(entryOf), level };
 }
@@ -66,7 +69,9 @@ function isShortText(value: unknown, charsMax: number): boolean {
   return typeof value === "string" && value.length <= charsMax && value.isWellFormed();
 }
 
-function entryOf({ key, value, ttl_ms }: PutRequest): PutManyRequest["entries"][number] {
+function entryOf(write: PutRequest): PutManyRequest["entries"][number] {
+  if (write.op !== "put") return [write.key];
+  const { key, value, ttl_ms } = write;
   return ttl_ms === undefined ? [key, value] : [key, value, ttl_ms];
 }
 

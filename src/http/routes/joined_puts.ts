@@ -1,4 +1,4 @@
-/** Joins the puts that an HTTP batch starts at the same time, by the rule in `client/library/joining.ts`. @module */
+/** Joins the writes that an HTTP request starts together, by the rule in `client/library/joining.ts`. @module */
 import { ok, type Result } from "../../base/failure.ts";
 import {
   isJoinable,
@@ -42,7 +42,7 @@ export class JoinedPuts {
   /** Like `Backend.ask`. Requires: no other request for the same key is in flight. */
   readonly ask = (request: Request): Promise<Answer> => {
     const { ask, config } = this.#backend;
-    if (request.op === "put" && isJoinable(request) && !hasStampBounds(request)) {
+    if (isPutOrDelete(request) && isJoinable(request) && !hasStampBounds(request)) {
       const op = putOpOf(request, config.keyspaces.get(request.keyspace ?? config.defaultKeyspace)?.mode);
       if (op !== undefined) return this.#join(request, op);
     }
@@ -60,7 +60,7 @@ export class JoinedPuts {
     const group = this.#open;
     const index = group.puts.length;
     group.puts.push(put);
-    group.chars += put.value.length;
+    group.chars += charsOf(put);
     return group.answers.promise.then((answers) => answers[index]!);
   }
 
@@ -83,6 +83,14 @@ export class JoinedPuts {
   }
 }
 
+function isPutOrDelete(request: Request): request is PutRequest {
+  return request.op === "put" || request.op === "delete";
+}
+
+function charsOf(put: PutRequest): number {
+  return put.op === "put" ? put.value.length : 0;
+}
+
 /** Whether a put has bounds for its stamp, which a shared request would drop. */
 function hasStampBounds({ after_stamp, deadline_stamp }: PutRequest): boolean {
   return after_stamp !== undefined || deadline_stamp !== undefined;
@@ -91,7 +99,7 @@ function hasStampBounds({ after_stamp, deadline_stamp }: PutRequest): boolean {
 function accepts({ op, puts, chars }: Group, put: PutRequest): boolean {
   const { keyspace, level } = puts[0]!;
   if (put.keyspace !== keyspace || put.level !== level) return false;
-  return puts.length < COUNT_MAX[op] && chars + put.value.length <= JOINED_CHARS_MAX;
+  return puts.length < COUNT_MAX[op] && chars + charsOf(put) <= JOINED_CHARS_MAX;
 }
 
 function answersIn(reply: Reply): Answer[] {

@@ -1,14 +1,15 @@
-/** Collects the answers to the puts of one `put_many`, and replies when the last put has ended. @module */
+/** Collects the answers to the writes of one `put_many`, and replies when the last write has ended. @module */
 import { ok, type Result } from "../../base/failure.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { PutAnswer, Receipt, Reply } from "../../protocol/reply.ts";
 import type { RequestId } from "../../protocol/request.ts";
+import type { Version } from "../../versions/version.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
 import type { Measure } from "../core/request_meter.ts";
 
 interface WrittenPut {
-  readonly version: { readonly stamp: number; readonly expires?: number };
+  readonly version: Pick<Version, "stamp" | "value" | "expires">;
   readonly isNew: boolean;
   readonly supersededBy: object | undefined;
 }
@@ -22,11 +23,11 @@ export class PutBatch {
   #openCount: number;
   /**
    * The index that follows the last successful put. If the put at this index succeeds next, with the same
-   * `#acked`, `#isNew` and `#expires`, its answer is only its stamp instead of a whole receipt.
+   * `#acked`, `#isCreated` and `#expires`, its answer is only its stamp instead of a whole receipt.
    */
   #nextAt = -1;
   #acked: readonly ReplicaId[] | undefined;
-  #isNew = false;
+  #isCreated = false;
   #expires: number | undefined;
 
   constructor(queue: EffectQueue, id: RequestId, count: number) {
@@ -53,11 +54,12 @@ export class PutBatch {
     acked: readonly ReplicaId[],
     receipt: () => Receipt,
   ): void {
-    const isShort = at === this.#nextAt && acked === this.#acked && isNew === this.#isNew &&
+    const isCreated = isNew && version.value !== undefined;
+    const isShort = at === this.#nextAt && acked === this.#acked && isCreated === this.#isCreated &&
       version.expires === this.#expires && !supersededBy;
     this.#nextAt = supersededBy ? -1 : at + 1;
     this.#acked = acked;
-    this.#isNew = isNew;
+    this.#isCreated = isCreated;
     this.#expires = version.expires;
     this.#queue.meter.endOne(measure, WRITTEN, this.#queue.now.monotonicMs);
     this.#set(at, isShort ? version.stamp : ok({ kind: "written", receipt: receipt() }));

@@ -5,8 +5,9 @@ import type { Operation } from "../../checker/history/history.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { KeyspaceConfig } from "../../config/keyspace.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
+import { wholeAnswers } from "../../protocol/put_answers.ts";
 import type { Reply } from "../../protocol/reply.ts";
-import type { Request } from "../../protocol/request.ts";
+import type { PutManyRequest, Request } from "../../protocol/request.ts";
 import { ClientContexts } from "../clients/contexts.ts";
 import {
   type Asked,
@@ -133,6 +134,7 @@ export class CallRecorder {
     { request, replica: coordinator }: Sent,
   ): (answer: ReplyResult) => void {
     const { siblings, defaultLevel } = this.configOf(keyspace) ?? {};
+    if (siblings && request.op === "put_many") return this.#onSendOfDeletes(keyspace, request, coordinator);
     const isGetOrDelete = request.op === "get" || request.op === "delete";
     if (!siblings || !isGetOrDelete) return () => {};
     const whole = { ...request, keyspace, level: request.level ?? defaultLevel };
@@ -141,6 +143,23 @@ export class CallRecorder {
       const session = `delete at ${begun.invokedMs} of ${begun.client}`;
       this.#options.record(keyspace, this.#siblings.deletion({ ...begun, coordinator, session }, answer));
     });
+  }
+
+  /** Records each delete of a `put_many` as if it had been sent alone. */
+  #onSendOfDeletes(
+    keyspace: string,
+    { entries, level }: PutManyRequest,
+    replica: string,
+  ): (answer: ReplyResult) => void {
+    const ends = entries.map(([key, value]) =>
+      value === undefined
+        ? this.#onSendOfSiblings(keyspace, { request: { op: "delete", key, level }, replica })
+        : undefined
+    );
+    return (answer) => {
+      const answers = answer.ok && answer.value.kind === "answers" ? wholeAnswers(answer.value.answers) : [];
+      for (const [at, end] of ends.entries()) end?.(answers[at] ?? answer);
+    };
   }
 
   onRelease(request: Request): void {

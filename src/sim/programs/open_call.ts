@@ -90,7 +90,13 @@ export class OpenCall {
 }
 
 function partsOf(request: Request): readonly { op: string; key: unknown; value?: string }[] {
-  if (request.op === "put_many") return request.entries.map(([key, value]) => ({ op: "put", key, value }));
+  if (request.op === "put_many") {
+    return request.entries.map(([key, value]) => ({
+      op: value === undefined ? "delete" : "put",
+      key,
+      value,
+    }));
+  }
   if (request.op === "get_many") return request.keys.map((key) => ({ op: "get", key }));
   if (request.op === "txn") return request.then;
   return request.op === "get" || request.op === "put" || request.op === "delete" ? [request] : [];

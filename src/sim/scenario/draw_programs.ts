@@ -29,6 +29,10 @@ const STALL_MS_MIN = 1000;
 /** The client number of the first program of `quietDuringStall`. No other step uses these programs. */
 const FIRST_QUIET = 400;
 
+/** A program deletes several keys at once near these times, and near the start of a few faults. */
+const CLEARINGS_MS = [4000, 9000, 14_000];
+const CLEARED_FAULTS_MAX = 4;
+
 /** Time limits of which an election may take more than half, but not all. */
 const ELECTION_LIMITS_MS = [700, 1000, 1400];
 
@@ -41,6 +45,10 @@ export function withPrograms(scenario: Scenario): Scenario {
   const habits = new Habits(random, scenario.steps.filter(() => random.chance(keptPerMille)));
   const stalls = scenario.faults.filter(({ kind, forMs }) => kind === "pause" && forMs >= STALL_MS_MIN);
   const cuts = scenario.faults.filter(({ kind, forMs }) => kind === "partition" && forMs >= CUT_OFF_MS);
+  const clearingsMs = [
+    ...CLEARINGS_MS,
+    ...scenario.faults.slice(-CLEARED_FAULTS_MAX).map(({ atMs }) => atMs),
+  ];
   const steps = [
     ...habits.everyday(),
     ...cuts.slice(0, 1).flatMap(({ atMs }) => habits.duringCutOff(atMs)),
@@ -48,6 +56,7 @@ export function withPrograms(scenario: Scenario): Scenario {
     ...habits.busyWatches(random.between(2000, 15_000)),
     ...habits.busyWatches(random.between(15_000, 30_000)),
     ...stalls.slice(0, 2).flatMap((stall, index) => habits.quietDuringStall(stall, FIRST_QUIET + index)),
+    ...clearingsMs.flatMap((atMs) => habits.clearing(atMs)),
   ];
   return { ...scenario, clients, steps: steps.filter(({ atMs }) => atMs < scenario.phases.faultsMs) };
 }
@@ -210,6 +219,22 @@ class Habits {
       watchesAll: random.chance(300),
     }));
     return [...puts, ...watches];
+  }
+
+  /** Generates deletes of text keys, and a few puts among them, which can share a request in an eventual keyspace. */
+  clearing(nearMs: number): Step[] {
+    const random = this.#random;
+    const atMs = Math.max(0, nearMs + random.pick([-2, 10, 300]));
+    const writes = this.#plain.filter((step) =>
+      step.op !== "get" && step.atMs <= atMs && typeof step.key === "string" && step.level !== "LINEARIZABLE"
+    );
+    if (writes.length === 0) return [];
+    const first = random.pick(writes);
+    const keys = writes.filter(({ keyspace }) => keyspace === first.keyspace).map(({ key }) => key);
+    return Array.from({ length: random.between(2, 6) }, () => ({
+      ...this.#like({ ...first, key: random.pick(keys) }, random.chance(750) ? "delete" : "put", atMs),
+      isConcurrent: true,
+    }));
   }
 
   /**

@@ -1,0 +1,34 @@
+/** Tests of deletes that share a `put_many`, on whole replicas. @module */
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import type { KvClient } from "../../../src/client/library/kv_client.ts";
+import { QuartetError } from "../../../src/client/library/quartet_error.ts";
+import { SimCluster } from "../../../src/sim/sim_cluster.ts";
+
+const keyspace = { main: { keys: "text", default_level: "QUORUM" } };
+
+function fill(kv: KvClient, count: number): Promise<unknown> {
+  return Promise.all(Array.from({ length: count }, (_, at) => kv.put(`k/${at}`, "v")));
+}
+
+Deno.test("Concurrent puts and deletes of a key take effect in the order of their calls", async () => {
+  await using cluster = await SimCluster.start({ replicas: 3, keyspace });
+  const kv = await cluster.connect();
+  await fill(kv, 2);
+  await Promise.all([kv.put("k/0", "x"), kv.delete("k/0"), kv.delete("k/1"), kv.put("k/1", "y")]);
+  assertEquals([await kv.get("k/0"), await kv.get("k/1")], [undefined, "y"]);
+});
+
+Deno.test("A delete by prefix empties full disks", async () => {
+  const settings = { segment_bytes: 65_536, value_bytes_max: 8192, store_memory_bytes: 1_048_576 };
+  await using cluster = await SimCluster.start({ replicas: 3, keyspace, settings });
+  const kv = await cluster.connect();
+  const replicas = ["r1", "r2", "r3"];
+  cluster.fault({ kind: "full_disk", replicas, growthBytes: 800_000, bytes: 1e12, forMs: 1e7 });
+  await cluster.advance(2000);
+  const error = await assertRejects(async () => {
+    for (let at = 0; at < 256; at++) await kv.put(`k/${at}`, "x".repeat(8000));
+  }, QuartetError);
+  assertEquals(error.code, "disk_full");
+  assert(await kv.deletePrefix("k/") > 35);
+  assertEquals(await kv.count("k/"), 0);
+});
