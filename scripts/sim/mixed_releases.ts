@@ -1,5 +1,6 @@
 /** Runs in which each start of a replica uses this checkout or the previous release, on the same disk. @module */
 import { Random } from "../../src/base/random.ts";
+import { withOldFormat } from "../../src/sim/scenario/draw_format.ts";
 import { NO_FAULT, replicaName, type Scenario } from "../../src/sim/scenario/scenario.ts";
 import { runScenario } from "../../src/sim/simulation.ts";
 import { type Release, type ReleaseOf, THIS_RELEASE } from "../../src/sim/world/release.ts";
@@ -7,6 +8,8 @@ import { previousRelease } from "./previous_release.ts";
 
 /** The chance that a restart is an upgrade or a downgrade. */
 const SWITCH_PER_MILLE = 750;
+/** The chance that a rolling restart is an upgrade that is finished. */
+const UPGRADE_PER_MILLE = 400;
 /** How long each replica is down in a rolling restart. */
 const RESTART_MS = 200;
 
@@ -25,8 +28,12 @@ export async function mixedReleases({ seed, cluster }: Scenario): Promise<Releas
   };
 }
 
-/** Adds a restart of each replica in turn, unless the judges of the scenario rely on its own faults. */
-export function withRollingRestart(scenario: Scenario): Scenario {
+/**
+ * Makes the cluster keep the old data format, and adds a restart of each replica in turn, unless the judges of the
+ * scenario rely on its own faults. In some seeds these restarts are an upgrade, which then raises the format.
+ */
+export function withRollingRestart(given: Scenario): Scenario {
+  const scenario = withOldFormat(given, undefined);
   const { phases, streams, cluster: { replicas }, faults } = scenario;
   // Leave out the step of the clocks under a lease, because a leader of 0.15.0 lets the lease expire.
   if (phases.healthy) return { ...scenario, faults: faults.filter(({ kind }) => kind !== "clock") };
@@ -42,7 +49,10 @@ export function withRollingRestart(scenario: Scenario): Scenario {
     atMs: Math.floor(phases.faultsMs * (index + 2) / (replicas + 2)),
     forMs: RESTART_MS,
   }));
-  return { ...scenario, faults: [...faults, ...restarts] };
+  const upgradeMs = Random.of(scenario.seed, "upgrade").chance(UPGRADE_PER_MILLE)
+    ? restarts[0]!.atMs
+    : undefined;
+  return withOldFormat({ ...scenario, faults: [...faults, ...restarts] }, upgradeMs);
 }
 
 /** Runs a scenario on each release alone, and returns a line for each result. */

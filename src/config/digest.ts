@@ -13,7 +13,7 @@ export type Digest = Readonly<Record<string, string>>;
 
 /**
  * How far a replica's agreed configuration has advanced. `number` grows with each change. `upgraded` is true once the
- * configuration has the fields `format` and `identity`, which a cluster's first change adds.
+ * configuration has the field `identity`, which a cluster's first change adds.
  */
 export interface Standing {
   readonly number: number;

@@ -11,13 +11,21 @@ export const BULK_FORMAT = 6;
 /** The newest format that this release reads, which a new cluster and `upgrade finish` take. */
 export const FORMAT = BULK_FORMAT;
 
+export const FINISH_COMMAND = "quartet client upgrade finish";
+
+/** Tells an operator about the old format. `command` is `FINISH_COMMAND`, as this operator must type it. */
+export function oldFormatText(command = FINISH_COMMAND): string {
+  return `the cluster still has data format ${BASE_FORMAT}, without fast batches and atomic range deletes; ` +
+    `once you need no way back to the previous release, run ${command}`;
+}
+
 /** The refusal of `what`, such as "a range delete in a transaction", in a cluster below `BULK_FORMAT`. */
 export function needsUpgrade(what: string): Failure {
   return {
     code: "unsupported_version",
     ...advised(
       `${what} needs data format ${BULK_FORMAT}, which the cluster does not have yet`,
-      "upgrade all replicas, and then run quartet client upgrade finish",
+      `upgrade all replicas, and then run ${FINISH_COMMAND}`,
     ),
   };
 }

@@ -18,8 +18,8 @@ export class ChangingCluster {
   /** The steps with this number or a greater one do not end. */
   #heldNumber = Infinity;
 
-  constructor(file: ClusterTable) {
-    this.cluster = new StagedCluster({ file });
+  constructor(file: ClusterTable, joined?: Known) {
+    this.cluster = new StagedCluster({ file, joined });
     this.cluster.isCarried = (carried) => {
       const report = "configuration" in carried.message ? carried.message.configuration : undefined;
       if (report && report.running >= this.#heldNumber) {

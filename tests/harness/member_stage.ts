@@ -1,6 +1,6 @@
 /** One replica that votes and takes changes. The test plays its peers, and so needs no time to pass. @module */
 import { assert } from "@std/assert";
-import { type ClusterTable } from "../../src/config/agreed.ts";
+import type { ClusterTable } from "../../src/config/agreed.ts";
 import { FORMAT } from "../../src/protocol/format.ts";
 import type { ConfigurationReport, Heartbeat } from "../../src/messages/heartbeat.ts";
 import type { Known } from "../../src/messages/configuration.ts";

@@ -143,6 +143,7 @@ Deno.test("Status shows the identity and state of the replica, and how it sees i
     cluster: "stage",
     epoch: "e1",
     format: 5,
+    keyspaces: { main: { mode: "eventual", keys: "byte", siblings: false } },
     directory: "complete",
     version: "stage",
     ready: true,

@@ -31,6 +31,8 @@ import {
 } from "./data_directory.ts";
 import { dataOf, movedData } from "./data_pointer.ts";
 import { makePointer, moveReplicas, removeMarkers } from "./move_data.ts";
+import { FORMAT } from "../../protocol/format.ts";
+import { formatOf, isUnjoined, type StoredConfiguration } from "../../replica/configuration/stored.ts";
 import { newestStored } from "./newest_stored.ts";
 import { isListingCostly } from "./os_process.ts";
 import { ownPortsProblem } from "./other_cluster.ts";
@@ -51,6 +53,8 @@ export interface Claim {
   readonly left: readonly HostAndPort[];
   /** The replicas that are still in the cluster file, although a command has removed them from the cluster. */
   readonly removed: readonly string[];
+  /** Whether the cluster existed before this start, with the data format of the previous release. */
+  readonly hasOldFormat: boolean;
   /** Why the data could not leave the project; undefined if it has, or was not meant to. */
   readonly whyInProject: string | undefined;
   release(): Promise<void>;
@@ -79,10 +83,12 @@ export async function claim(asked: ClusterSetup, report: (line: string) => void)
   if (!config.ok) throw new Error(config.failure.join("\n"));
   const setup = { ...given, config: config.value };
   refuse(...addressProblems(setup));
+  const newest = await newestStored(replicaDirectories(setup));
   return {
     setup,
     left: ports?.offset ? ports.wanted : [],
-    removed: await removedMembers(setup),
+    removed: newest === undefined ? [] : removedMembers(setup, newest),
+    hasOldFormat: !isUnjoined(newest) && formatOf(newest!) < FORMAT,
     whyInProject,
     release: async () => {
       await ports?.release();
@@ -252,9 +258,7 @@ function addressProblems({ config, configFile }: ClusterSetup): string[] {
  * edits (`StoredConfiguration.file`), has the replica. A replica that both lack was not removed, but is being added by
  * an edit of the file.
  */
-async function removedMembers(setup: ClusterSetup): Promise<string[]> {
-  const newest = await newestStored(replicaDirectories(setup));
-  if (newest === undefined) return [];
+function removedMembers(setup: ClusterSetup, newest: StoredConfiguration): string[] {
   return setup.config.members.map(({ id }) => id).filter((id) =>
     isWithout(newest.vote.chosen.value, id) && !isWithout({ content: newest.file }, id)
   );

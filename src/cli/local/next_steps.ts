@@ -6,6 +6,7 @@
 import { type ClusterConfig, type HostAndPort, placeText } from "../../config/cluster.ts";
 import { findPortSecret } from "../../config/file/port_secret.ts";
 import { admissionNote } from "../../host/admission.ts";
+import { oldFormatText } from "../../protocol/format.ts";
 import { WIRE_PORT } from "../cluster/new_file.ts";
 import { shellWord } from "../../base/shell_word.ts";
 import type { Claim } from "./claim.ts";
@@ -22,6 +23,7 @@ export async function nextSteps(claim: Claim): Promise<string[]> {
     `  ${clientCommand} put 7 hello\n  ${clientCommand} get 7\n`,
     ...await portWarning(claim),
     ...dataWarning(claim),
+    ...claim.hasOldFormat ? [`note: ${oldFormatText(`${clientCommand} upgrade finish`)}`] : [],
     ...http === undefined || config.local?.isPrivate
       ? []
       : [`${urlOf(http, config)} shows the cluster in a browser.`],

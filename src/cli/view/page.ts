@@ -1,4 +1,5 @@
 /** The verdict on the cluster's health, and the tables that `status` and `top` share. @module */
+import { FINISH_COMMAND } from "../../protocol/format.ts";
 import type { Paint } from "../text/output.ts";
 import { printable } from "../../base/printable.ts";
 import { formatTable, wrapLine } from "../text/table.ts";
@@ -49,7 +50,9 @@ export function typedHealth(
   const isAnyUp = statusesIn(views).length > 0;
   const remedies = health.remedies?.map((remedy) => typedRemedy(remedy, invocation, { isAnyUp }));
   const causes = health.causes.map((cause) => typedCause(cause, invocation));
-  return { ...health, causes, ...(remedies && { remedies }) };
+  const { command } = typedRemedy({ text: "", command: FINISH_COMMAND }, invocation);
+  const notes = health.notes?.map((note) => note.replace(FINISH_COMMAND, () => command));
+  return { ...health, causes, ...(remedies && { remedies }), ...(notes && { notes }) };
 }
 
 function typedCause(cause: Cause, invocation: Invocation): Cause {

@@ -18,7 +18,7 @@ import { BULK_VERSION } from "../../protocol/protocol_version.ts";
 import type { Core } from "../core/core.ts";
 import type { Effect } from "../core/event.ts";
 import type { Reports } from "./reports.ts";
-import { formatOf, isUnjoined } from "./stored.ts";
+import { formatOf } from "./stored.ts";
 import type { Voter } from "./voter.ts";
 
 export class DataFormat {
@@ -32,11 +32,12 @@ export class DataFormat {
   constructor(
     core: Pick<Core, "config" | "peers">,
     parts: { readonly voter: Voter; readonly reports: Reports },
+    { isFresh = false }: { readonly isFresh?: boolean },
   ) {
     this.#core = core;
     this.#voter = parts.voter;
     this.#reports = parts.reports;
-    this.#isFresh = isUnjoined(parts.voter.latest);
+    this.#isFresh = isFresh;
   }
 
   get report(): Pick<ConfigurationReport, "format" | "fresh"> {

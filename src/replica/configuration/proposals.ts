@@ -267,7 +267,7 @@ export class Proposals {
 }
 
 function isSameTarget(one: Agreed, other: Agreed): boolean {
-  return isSameContent(one.content, other.content);
+  return isSameContent(one.content, other.content) && (one.format ?? 0) >= (other.format ?? 0);
 }
 
 function undecided(message: string): Failure {

@@ -10,6 +10,7 @@ import { withCalmMoves } from "./draw_calm_moves.ts";
 import { withStepUnderLease } from "./draw_clock_steps.ts";
 import { drawCollecting, drawHarriedMoves, drawSessions } from "./draw_deliveries.ts";
 import { withElections } from "./draw_elections.ts";
+import { withFormat } from "./draw_format.ts";
 import { withLeaseFaults } from "./draw_lease.ts";
 import type { DrawOptions } from "./draw_options.ts";
 import { withFailFast, withOutage } from "./draw_outage.ts";
@@ -90,7 +91,7 @@ const ELECTIONS_PER_MILLE = 500;
 
 /** Generates the scenario for a seed. */
 export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
-  const scenario = drawAnyKind(seed, given);
+  const scenario = withFormat(drawAnyKind(seed, given));
   return scenario.phases.safetyOnly
     ? scenario
     : { ...scenario, phases: { ...scenario.phases, restMs: REST_MS } };

@@ -46,6 +46,10 @@ export class SimWorld {
   readonly complaints: Complaint[] = [];
   /** Whether the wandering delays of disks and links apply. */
   isWandering = true;
+  /** Whether new directories found their cluster with the old data format, as the previous release does. */
+  foundsOldFormat = false;
+  /** Whether each start runs this release, whatever `releaseOf` says. */
+  isUpgraded = false;
   /** The broken invariants that were reported, each with its replica. */
   readonly #broken = new Set<string>();
   readonly #hash = new TraceHash();

@@ -1,7 +1,7 @@
 /** Tests of `src/replica/configuration/ignored_edits.ts` on a real `Replica`. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { ok } from "../../../src/base/failure.ts";
-import { type ClusterTable } from "../../../src/config/agreed.ts";
+import type { ClusterTable } from "../../../src/config/agreed.ts";
 import { FORMAT } from "../../../src/protocol/format.ts";
 import { parseClusterConfig } from "../../../src/config/cluster.ts";
 import { openEdits, startOf } from "../../../src/replica/configuration/stored.ts";

@@ -1,7 +1,7 @@
 /** Tests of `src/replica/configuration/stored.ts`: what a start makes of an edited cluster file. @module */
 import { assert, assertEquals } from "@std/assert";
 import { encodeText } from "../../../src/base/bytes.ts";
-import { type ClusterTable } from "../../../src/config/agreed.ts";
+import type { ClusterTable } from "../../../src/config/agreed.ts";
 import { FORMAT } from "../../../src/protocol/format.ts";
 import { editsText, withEdits } from "../../../src/config/edits.ts";
 import {

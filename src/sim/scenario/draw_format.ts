@@ -1,0 +1,24 @@
+/** Draws the data format with which a cluster begins, and the time of `upgrade finish`. @module */
+import { Random } from "../../base/random.ts";
+import type { Scenario } from "./scenario.ts";
+
+const OLD_FORMAT_PER_MILLE = 300;
+
+/** The chance that a cluster with the old format gets the new one during the run. */
+const UPGRADE_PER_MILLE = 600;
+
+export function withFormat(scenario: Scenario): Scenario {
+  const random = Random.of(scenario.seed, "format");
+  if (!random.chance(OLD_FORMAT_PER_MILLE)) return scenario;
+  const upgradeMs = Math.floor(scenario.phases.faultsMs * random.between(10, 70) / 100);
+  return withOldFormat(scenario, random.chance(UPGRADE_PER_MILLE) ? upgradeMs : undefined);
+}
+
+/** Makes the cluster begin with the old format, and raises it from `upgradeMs` on, if the scenario allows that. */
+export function withOldFormat(scenario: Scenario, upgradeMs: number | undefined): Scenario {
+  const { cluster: { upgradeMs: _, ...cluster }, faults } = scenario;
+  // The judges do not follow a change beside edited files, or one that a cluster without a file may force.
+  const mayChange = !cluster.withoutFile && !faults.some(({ kind }) => kind === "reconfigure");
+  const isRaised = mayChange && upgradeMs !== undefined;
+  return { ...scenario, cluster: { ...cluster, oldFormat: true, ...(isRaised && { upgradeMs }) } };
+}

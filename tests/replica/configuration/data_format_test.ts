@@ -1,0 +1,104 @@
+/** Tests of `src/replica/configuration/data_format.ts`. @module */
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { BASE_FORMAT, FORMAT } from "../../../src/protocol/format.ts";
+import { formatOf } from "../../../src/replica/configuration/stored.ts";
+import { ChangingCluster } from "../../harness/changing_cluster.ts";
+import { known, LOST, MemberStage, STRONG, table } from "../../harness/member_stage.ts";
+
+const FRESH = { fresh: true } as const;
+const OLD = { format: BASE_FORMAT };
+
+function formatsOf({ cluster }: ChangingCluster): (number | undefined)[] {
+  return [...cluster.stages.values()].map((stage) => stage.status().format);
+}
+
+/** A cluster that the previous release has founded and changed. */
+function oldCluster(): ChangingCluster {
+  const content = table("r1 r2 r3", STRONG);
+  const changing = new ChangingCluster(content, known(1, content, OLD));
+  changing.cluster.tick(2000);
+  return changing;
+}
+
+Deno.test("A cluster that this release founds alone has the new format, without a change", () => {
+  for (const ids of ["r1", "r1 r2 r3 r4"]) {
+    const changing = new ChangingCluster(table(ids));
+    assertEquals([new Set(formatsOf(changing)), changing.known.number], [new Set([FORMAT]), 0], ids);
+  }
+});
+
+Deno.test("A founder waits for the last member, and is not ready until the format is on its disk", () => {
+  const stage = new MemberStage(table("r1 r2 r3 r4")).hear("r2 r3", {}, FRESH);
+  assertEquals([stage.state, stage.status().format], ["complete", BASE_FORMAT]);
+  stage.disk.isHeld = true;
+  stage.hear("r4", {}, FRESH);
+  assertEquals([stage.status().ready, stage.status().format], [false, BASE_FORMAT]);
+  assertEquals([stage.mended().status().ready, stage.status().format], [true, FORMAT]);
+  assertEquals(stage.restarted().status().format, FORMAT);
+});
+
+Deno.test("A cluster keeps the old format if one founder runs the previous release, even if that is wiped", () => {
+  const stage = new MemberStage().hear("r2", {}, FRESH).hear("r3");
+  assertEquals(stage.hear("r2 r3", {}, FRESH).status().format, BASE_FORMAT);
+  assertEquals(stage.restarted().hear("r2 r3", {}, FRESH).status().format, BASE_FORMAT);
+});
+
+Deno.test("A wiped replica takes the format of a cluster that has never changed", () => {
+  assertEquals(new MemberStage().hear("r2 r3", LOST).status().format, BASE_FORMAT);
+  assertEquals(new MemberStage().hear("r2", LOST, { format: FORMAT }).status().format, FORMAT);
+});
+
+Deno.test("A replica that began alone takes the old format of the cluster that adds it, and does not raise it", () => {
+  const moving = { ...OLD, former: table("r2 r3"), step: "copy" as const, founders: ["r2", "r3"] };
+  const lone = new MemberStage(table("r1"));
+  assertEquals(lone.status().format, FORMAT);
+  lone.learn(known(1, table(), moving)).after(50);
+  assertEquals(
+    [lone.chosen.number, lone.status().format, formatOf(lone.stored!)],
+    [1, BASE_FORMAT, BASE_FORMAT],
+  );
+
+  const member = MemberStage.founder().learn(known(1, table(), OLD));
+  member.hear("r2", {}, { number: 0, running: 0, identity: undefined, format: FORMAT });
+  assertEquals(member.status().format, BASE_FORMAT);
+});
+
+Deno.test("A forced change that stems from the old format does not lower the format", () => {
+  const stage = MemberStage.founder().learn(known(2));
+  stage.learn(known(900, table(), { ...OLD, forced: { number: 900, after: 1, by: "r2" } }));
+  assertEquals([stage.chosen.number, stage.status().format, stage.shown.format], [900, FORMAT, FORMAT]);
+  assertEquals(stage.restarted().heartbeat().configuration?.format, FORMAT);
+});
+
+Deno.test("Only a change that asks for it raises the format", () => {
+  const changing = oldCluster();
+  const content = { ...table("r1 r2 r3", STRONG), settings: { hints_per_second: 7 } };
+  changing.change(content);
+  assertEquals([changing.agreed.format, ...formatsOf(changing)], Array(4).fill(BASE_FORMAT));
+  assertEquals(changing.propose({ content, format: FORMAT }), undefined);
+  changing.change(table("r1 r2 r3", STRONG));
+  assertEquals([changing.agreed.format, ...formatsOf(changing)], Array(4).fill(FORMAT));
+});
+
+Deno.test("A member gets no entries from a leader with the new format until it has stored that format", () => {
+  const changing = oldCluster();
+  const { cluster } = changing;
+  const idOf = (role: string): string =>
+    [...cluster.stages].find(([, stage]) => stage.status().groups?.[0]?.role === role)![0];
+  const leader = idOf("leader");
+  const late = idOf("follower");
+  let appendCount = 0;
+  changing.isCarried = ({ to, message }) => {
+    if (to === late && message.type === "group" && message.body.kind === "append") appendCount++;
+    return true;
+  };
+  cluster.stage(late).disk.isHeld = true;
+  assertEquals(changing.propose({ content: changing.agreed.content, format: FORMAT }, leader), undefined);
+  cluster.tick(100);
+  appendCount = 0;
+  assertStringIncludes(changing.ask(leader, { op: "put", key: 7, value: "a" }), `owed=${late}`);
+  assertEquals(appendCount, 0);
+  Object.assign(cluster.stage(late).disk, { isHeld: false }).sync();
+  cluster.tick(1000);
+  assert(appendCount > 0);
+});
