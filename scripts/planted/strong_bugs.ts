@@ -7,6 +7,9 @@ const RAFT = "consensus/raft.ts";
 const LEADERSHIP = "consensus/leadership.ts";
 
 /** The bugs, by name. */
+const STRONG_PROGRAMS = { ...STRONG, library: true } as const;
+const MANY_KEYS_TEST = "tests/replica/strong/many_keys_test.ts";
+
 export const STRONG_BUGS = {
   vote_twice: {
     changes: [{
@@ -252,6 +255,46 @@ export const STRONG_BUGS = {
     draw: STRONG,
     test: "tests/replica/strong/state/transaction_test.ts",
     testName: "a repeated transaction",
+  },
+  repeat_put_many: {
+    changes: [{
+      file: "replica/strong/transactions.ts",
+      find: "=> value!), once } as",
+      put: "=> value!) } as",
+    }],
+    draw: STRONG_PROGRAMS,
+    test: MANY_KEYS_TEST,
+    testName: "a repeated put_many",
+  },
+  put_many_shares_ttl: {
+    changes: [{
+      file: "replica/strong/transactions.ts",
+      find: "ttlMs ?? null)",
+      put: "ttlMs ?? entries.find((entry) => entry[2])![2]!)",
+    }],
+    draw: { ...STRONG_PROGRAMS, expiry: true },
+    test: MANY_KEYS_TEST,
+    testName: "its own time to live",
+  },
+  put_many_skips_last_key: {
+    changes: [{
+      file: "replica/strong/transactions.ts",
+      find: '{ op: "put_many", keys, values: entries.map(',
+      put: '{ op: "put_many", keys: keys.slice(0, -1), values: entries.slice(0, -1).map(',
+    }],
+    draw: STRONG_PROGRAMS,
+    test: MANY_KEYS_TEST,
+    testName: "one entry",
+  },
+  get_many_read_locally: {
+    changes: [{
+      file: "replica/strong/requests/requests.ts",
+      find: 'const seen = level === "ONE" ?',
+      put: 'const seen = level === "ONE" || pending.asked.request.op === "get_many" ?',
+    }],
+    draw: STRONG_PROGRAMS,
+    test: MANY_KEYS_TEST,
+    testName: "without a majority",
   },
   expire_newer_value: {
     changes: [{

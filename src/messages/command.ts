@@ -57,7 +57,23 @@ export interface TransactionCommand extends Transaction {
   readonly once?: Once;
 }
 
-export type Command = WriteCommand | RegisterCommand | TransactionCommand | ExpireCommand;
+/**
+ * Puts without conditions, as columns. They share one stamp, so no key occurs twice. Only a cluster with `BULK_FORMAT`
+ * logs this command.
+ */
+export interface PutManyCommand {
+  readonly op: "put_many";
+  readonly keys: readonly WireKey[];
+  readonly values: readonly string[];
+  /** The time to live of each value, or null. Absent if no value expires. */
+  readonly ttls?: readonly (number | null)[];
+  /** With `ttls`: the wall-clock time from which they count. */
+  readonly ttl_start?: number;
+  readonly stamp: Stamp;
+  readonly once?: Once;
+}
+
+export type Command = WriteCommand | RegisterCommand | TransactionCommand | PutManyCommand | ExpireCommand;
 
 /** The value of a key. */
 export interface StoredValue {
@@ -115,6 +131,15 @@ export type CommandResult =
     readonly isNew: boolean;
     readonly expires?: number;
   }
+  /** The puts were applied. `created` has a character for each key: "1" if it had no value before, and otherwise "0". */
+  | {
+    readonly kind: "written_many";
+    readonly stamp: Stamp;
+    readonly origin: Origin;
+    readonly created: string;
+    /** That of the command that was applied. A retry of the command has a later one. */
+    readonly ttl_start?: number;
+  }
   /** The condition did not hold; `stamp` and `origin` belong to the current value, if there is one. */
   | { readonly kind: "conflict"; readonly stamp?: Stamp; readonly origin?: Origin }
   | TransactionOutcome
@@ -153,5 +178,6 @@ export type Decision =
 export type Proposal =
   | Omit<WriteCommand, "stamp">
   | Omit<TransactionCommand, "stamp">
+  | Omit<PutManyCommand, "stamp">
   | RegisterCommand
   | ExpireCommand;

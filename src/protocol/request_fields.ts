@@ -30,7 +30,7 @@ export const REQUEST_FIELDS = {
   delete: ["key", ...WRITE],
   increment: ["key", "by", "once", ...COMMON],
   txn: [...BRANCH_FIELDS, ...LOCK_FIELDS, "once", ...COMMON],
-  put_many: ["entries", "level", ...STAMPS],
+  put_many: ["entries", "level", "once", ...STAMPS],
   get_many: ["keys", "level", "versions"],
   scan: ["prefix", "after", "limit", "level", "keys_only", "reverse", "before", "watch", "snapshot"],
   watch: ["key", "prefix", "after", "wait_ms", "revisions"],

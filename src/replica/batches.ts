@@ -1,7 +1,8 @@
 /**
- * Handles `put_many` and `get_many`. The keyspace and the level of a batch are checked once, and its entries then go
- * straight to the write batches, the store or the peers. An entry that cannot take this fast path, for example
- * because it is invalid or needs another coordinator, is handled as a separate `put`, `delete` or `get`.
+ * Handles `put_many` and `get_many`, unless a strong keyspace takes them whole (`strong/many_keys.ts`). The keyspace
+ * and the level of a batch are checked once, and its entries then go straight to the write batches, the store or the
+ * peers. An entry that cannot take this fast path, for example because it is invalid or needs another coordinator, is
+ * handled as a separate `put`, `delete` or `get`.
  * @module
  */
 import { fail, ok, type Result } from "../base/failure.ts";
@@ -9,12 +10,13 @@ import { mark } from "../base/mark.ts";
 import type { Keyspace } from "../placement/keyspace.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Level } from "../protocol/level.ts";
-import { GET_MANY_CHARS_MAX, SMALL_VALUE_BYTES } from "../protocol/limits.ts";
+import { GET_MANY_CHARS_MAX, READ_MANY_MAX, SMALL_VALUE_BYTES } from "../protocol/limits.ts";
 import { type GetAnswer, type Reply, valueCountOf } from "../protocol/reply.ts";
 import type { GetManyRequest, KeyRequest, PutManyRequest, RequestId } from "../protocol/request.ts";
 import { type VersionName, versionName } from "../protocol/version_name.ts";
 import type { Versions } from "../versions/resolve.ts";
 import type { Core } from "./core/core.ts";
+import { NO_ROOM_IN_ANSWER } from "./core/failures.ts";
 import type { Measure } from "./core/request_meter.ts";
 import { JoinedReads } from "./eventual/joined_reads.ts";
 import { PutBatch } from "./eventual/put_batch.ts";
@@ -43,13 +45,7 @@ interface BatchesOptions {
 const FOUND = ok(undefined);
 const MISSING = fail({ code: "not_found" } as const);
 
-const NO_ROOM: Failure = {
-  code: "too_large",
-  message:
-    `the values of a get_many may have ${GET_MANY_CHARS_MAX} characters together; get this key on its own`,
-};
-
-/** Has the code of `NO_ROOM`, because clients answer that code with a `get`, which returns all siblings. */
+/** Has the code of `NO_ROOM_IN_ANSWER`, because clients answer that code with a `get`, which returns all siblings. */
 const SEVERAL_VALUES: Failure = {
   code: "too_large",
   message: "a get_many returns one value for each key, and this key has siblings; get it on its own",
@@ -126,11 +122,15 @@ export class Batches {
       queue.meter.endOne(measure!, answer, queue.now.monotonicMs);
       batch.onAnswer(at, answer);
     };
-    const joined = unit && new JoinedReads({ core, reads, leaves, onAgreed, onAnswer, ...unit });
+    let joined: JoinedReads | undefined;
     let count = 0;
     for (let at = 0; at < keys.length; at++) {
+      if (at % READ_MANY_MAX === 0) {
+        joined?.send();
+        joined = unit && new JoinedReads({ core, reads, leaves, onAgreed, onAnswer, ...unit });
+      }
       if (batch.isFull) {
-        batch.set(at, NO_ROOM);
+        batch.set(at, NO_ROOM_IN_ANSWER);
         continue;
       }
       const key = unit?.keyspace.parseKey(keys[at]!);
@@ -184,7 +184,7 @@ class GetBatch {
     if (typeof value === "string") this.#chars += value.length;
     const fits = typeof value !== "string" || !this.isFull;
     if (!fits) mark("batches: a value does not fit into the answer");
-    this.#values[at] = fits ? value : NO_ROOM;
+    this.#values[at] = fits ? value : NO_ROOM_IN_ANSWER;
     if (fits && version !== undefined && this.#versions !== undefined) this.#versions[at] = version;
     if (--this.#openCount > 0) return;
     this.#reply({ kind: "values", values: this.#values, ...this.#versions && { versions: this.#versions } });

@@ -56,6 +56,8 @@ export interface StageOptions {
   /** Additional keyspaces, by name. */
   readonly others?: Readonly<Record<string, unknown>>;
   readonly settings?: Readonly<Record<string, number>>;
+  /** The data format of a replica without `file`. */
+  readonly format?: number;
   /** The options before a move of keys, and the step of the move. */
   readonly moving?: { readonly from: StageOptions; readonly step: "copy" | "hand over" };
   /** The keyspaces whose move has ended. */
@@ -509,7 +511,7 @@ export function configOf({ moving, moved, agreed, file, ...options }: StageOptio
     },
   );
   assert(parsed.ok, JSON.stringify(parsed));
-  return parsed.value;
+  return { ...parsed.value, format: options.format ?? parsed.value.format };
 }
 
 function tableOf({ memberCount = 4, main = {}, others = {}, settings = {} }: StageOptions): ClusterTable {

@@ -3,9 +3,9 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { encodeText } from "../../src/base/bytes.ts";
 import { fail } from "../../src/base/failure.ts";
 import { batchRoutes } from "../../src/http/routes/batch.ts";
-import { BatchRunner } from "../../src/http/routes/batch_runner.ts";
-import { JoinedPuts } from "../../src/http/routes/joined_puts.ts";
+import { BatchRoom, BatchRunner, UNKNOWN_ANSWER_CHARS } from "../../src/http/routes/batch_runner.ts";
 import type { Failure } from "../../src/protocol/failure.ts";
+import { BASE_FORMAT, BULK_FORMAT } from "../../src/protocol/format.ts";
 import type { Request } from "../../src/protocol/request.ts";
 import { parseSession } from "../../src/protocol/tokens.ts";
 import { StagedApi } from "./staged_api.ts";
@@ -129,14 +129,19 @@ Deno.test("A malformed batch is rejected as a whole", async () => {
 const KEYSPACES = { items: { keys: "text" }, ledger: { keys: "text", mode: "strong" } } as const;
 
 /** An API whose strong keyspace has elected its leader. */
-function electedApi(settings = {}): StagedApi {
-  const http = new StagedApi({ others: KEYSPACES, settings });
+function electedApi(settings = {}, format = BULK_FORMAT): StagedApi {
+  const http = new StagedApi({ others: KEYSPACES, settings, format });
   http.stage.tick(1000);
   return http;
 }
 
 Deno.test("Small puts share a request, and each gets the answer that it would get alone", async () => {
-  for (const [keyspace, op] of [["items", "put_many"], ["ledger", "txn"]] as const) {
+  const cases = [
+    ["items", "put_many", BASE_FORMAT],
+    ["ledger", "txn", BASE_FORMAT],
+    ["ledger", "put_many", BULK_FORMAT],
+  ] as const;
+  for (const [keyspace, op, format] of cases) {
     const put = (key: string, value: string, more = {}): object => ({ op: "put", key, value, ...more });
     const requests = [
       put("a", "1"),
@@ -148,10 +153,13 @@ Deno.test("Small puts share a request, and each gets the answer that it would ge
       put("b", "6"),
       { op: "get", key: "a" },
       { op: "get", key: "b" },
+      ...["e", "f", "g"].map((key) => put(key, key)),
+      put("h", "7", { ttl_ms: 60_000, id: 1 }),
+      ...["e", "none", "h"].map((key) => ({ op: "get", key, id: key })),
     ];
     const target = `/v1/batch?keyspace=${keyspace}`;
-    const joined = electedApi();
-    const alone = electedApi();
+    const joined = electedApi({}, format);
+    const alone = electedApi({}, format);
     const expected: string[] = [];
     for (const each of requests) {
       expected.push((await alone.answer("POST", target, { body: [each] })).body.slice(1, -1));
@@ -163,8 +171,36 @@ Deno.test("Small puts share a request, and each gets the answer that it would ge
   }
 });
 
+Deno.test("In a strong keyspace, 1024 puts are one request, and so are 1024 gets", async () => {
+  const http = electedApi();
+  const keys = Array.from({ length: 1024 }, (_, index) => `k${index}`);
+  const target = "/v1/batch?keyspace=ledger&as=json";
+  await http.ask("POST", target, { body: keys.map((key) => ({ op: "put", key, value: [key] })) });
+  const { json } = await http.ask("POST", target, { body: keys.map((key) => ({ op: "get", key })) });
+  assertEquals(json.map(({ value }: { value: string[] }) => value[0]), keys);
+  assertEquals(http.requests.map(({ op }) => op), ["put_many", "get_many"]);
+});
+
+Deno.test("Joined gets get large values in later rounds, and an invalid key fails alone", async () => {
+  const http = electedApi();
+  const lengths = [10, 300_000, 10, 100_000, 100_000, 100_000, 10];
+  const puts = lengths.map((length, index) => ({ op: "put", key: `k${index}`, value: "x".repeat(length) }));
+  await http.ask("POST", "/v1/batch?keyspace=ledger", { body: puts });
+  const body = puts.map(({ key }) => ({ op: "get", key }));
+  const { json } = await http.ask("POST", "/v1/batch?keyspace=ledger", { body });
+  assertEquals(json.map(({ value }: { value: string }) => value.length), lengths);
+  const bytes = new StagedApi({ main: { mode: "strong" }, format: BULK_FORMAT });
+  bytes.stage.tick(1000);
+  const gets = ["7", "seven"].map((key) => ({ op: "get", key }));
+  const answers = (await bytes.ask("POST", "/v1/batch?keyspace=main", { body: gets })).json;
+  assertEquals(answers.map(({ error }: { error: Failure }) => error.code), [
+    "not_found",
+    "malformed_request",
+  ]);
+});
+
 Deno.test("Puts that are too large for one transaction succeed alone, and a value above the limit fails alone", async () => {
-  const http = electedApi({ value_bytes_max: 100 });
+  const http = electedApi({ value_bytes_max: 100 }, BASE_FORMAT);
   const body = [90, 101, 90].map((length, index) => ({
     op: "put",
     key: `k${index}`,
@@ -177,17 +213,16 @@ Deno.test("Puts that are too large for one transaction succeed alone, and a valu
 Deno.test("Joined puts whose outcome is unknown are not sent again", async () => {
   let askedCount = 0;
   const timeout = fail<Failure>({ code: "timeout", message: "no answer" });
-  const { ask } = new JoinedPuts({
-    config: new StagedApi({ others: KEYSPACES }).stage.config,
+  const http = new StagedApi({
+    others: KEYSPACES,
     ask: () => {
       askedCount++;
       return Promise.resolve(timeout);
     },
   });
-  const answers = await Promise.all(
-    ["a", "b"].map((key) => ask({ op: "put", keyspace: "ledger", key, value: "" })),
-  );
-  assertEquals([answers, askedCount], [[timeout, timeout], 1]);
+  const body = ["a", "b"].map((key) => ({ op: "put", key, value: "" }));
+  const { json } = await http.ask("POST", "/v1/batch?keyspace=ledger", { body });
+  assertEquals([json[0].error.code, json[1].error.code, askedCount], ["timeout", "timeout", 1]);
 });
 
 Deno.test("A batch of 1024 puts is stored, and its values can be read up to 4 MiB", async () => {
@@ -244,35 +279,49 @@ function later(): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve));
 }
 
+/** Runs a batch whose requests have these keys, and returns its rounds. `work` runs at the start of each request. */
+async function roundsOf(
+  runner: BatchRunner,
+  keys: readonly string[],
+  work: (room: BatchRoom) => void = () => {},
+): Promise<(readonly number[])[]> {
+  const room = new BatchRoom(undefined, UNKNOWN_ANSWER_CHARS);
+  const rounds: (readonly number[])[] = [];
+  const bodies: string[] = [];
+  const start = function* (round: readonly number[]): Generator<Promise<void>> {
+    rounds.push(round);
+    for (const index of round) {
+      work(room);
+      bodies[index] = "";
+      yield Promise.resolve();
+    }
+  };
+  await runner.run({ bodies, start }, keys, room);
+  return rounds;
+}
+
 Deno.test("The rounds of a batch are shorter after long answers", async () => {
   await using _lastTurn = { [Symbol.asyncDispose]: later };
-  const indexes = Array.from({ length: 40 }, (_, index) => index);
-  const sizes: number[] = [];
-  let inFlightCount = 0;
-  const answers = await new BatchRunner().run(indexes, {
-    keyOf: String,
-    answer: async (index) => {
-      const position = ++inFlightCount;
-      await later();
-      if (position === inFlightCount) {
-        sizes.push(position);
-        inFlightCount = 0;
-      }
-      return `${index}`.padEnd(100_000);
-    },
-  });
-  assertEquals([answers.map(Number), sizes], [indexes, [16, 5, 5, 5, 5, 4]]);
+  const keys = Array.from({ length: 40 }, (_, index) => `${index}`);
+  const rounds = await roundsOf(new BatchRunner(), keys, (room) => room.expect(100_000));
+  assertEquals(rounds.map(({ length }) => length), [16, 5, 5, 5, 5, 4]);
 });
 
-Deno.test("Only one round of all batches begins in a turn of the event loop", async () => {
+Deno.test("All batches together start requests for 2 ms in each turn of the event loop", async () => {
   await using _lastTurn = { [Symbol.asyncDispose]: later };
-  const runner = new BatchRunner();
+  const { now } = performance;
   let begunCount = 0;
-  const answer = (): Promise<string> => Promise.resolve(`${++begunCount}`);
-  const batches = Array.from({ length: 3 }, () => runner.run(["a", "b"], { keyOf: String, answer }));
-  for (let i = 0; i < 100; i++) await undefined;
-  assertEquals(begunCount, 2);
-  assertEquals(await Promise.all(batches), [["1", "2"], ["3", "4"], ["5", "6"]]);
+  performance.now = () => begunCount / 2;
+  try {
+    const runner = new BatchRunner();
+    const batches = Array.from({ length: 3 }, () => roundsOf(runner, ["a", "b", "c"], () => begunCount++));
+    for (let i = 0; i < 100; i++) await undefined;
+    assertEquals(begunCount, 4);
+    await Promise.all(batches);
+    assertEquals(begunCount, 9);
+  } finally {
+    performance.now = now;
+  }
 });
 
 Deno.test("Requests for one byte key run in order, however the key is written", async () => {
@@ -296,17 +345,7 @@ Deno.test("Requests for one byte key run in order, however the key is written", 
 
 Deno.test("Requests for one key run in order, others at the same time", async () => {
   await using _lastTurn = { [Symbol.asyncDispose]: later };
-  const events: string[] = [];
-  await new BatchRunner().run(["a1", "a2", "b1"], {
-    keyOf: ([key]) => key!,
-    answer: async (name) => {
-      events.push(`${name} begins`);
-      await Promise.resolve();
-      events.push(`${name} ends`);
-      return name;
-    },
-  });
-  assertEquals(events, ["a1 begins", "b1 begins", "a1 ends", "b1 ends", "a2 begins", "a2 ends"]);
+  assertEquals(await roundsOf(new BatchRunner(), ["a", "a", "b", "a"]), [[0, 2], [1], [3]]);
 });
 
 Deno.test("The writes of a batch keep the bounds of their stamps, which follow from /v1/clock", async () => {

@@ -1,6 +1,6 @@
 /**
- * The rule for joining concurrent requests into one, which the library and HTTP batches share. Puts share a transaction
- * in a strong keyspace, and a `put_many` in an eventual one, where deletes join them.
+ * The rule for joining concurrent requests into one, which the library and HTTP batches share. Puts share a `put_many`,
+ * or a transaction in a strong keyspace below `BULK_FORMAT`. In an eventual keyspace, deletes join them.
  * @module
  */
 import { type Level, LEVELS } from "../../protocol/level.ts";
@@ -13,7 +13,7 @@ import { isTtl } from "../../transport/codec/ttl.ts";
 const KEY_CHARS_MAX = 256;
 const VALUE_CHARS_MAX = 4096;
 
-/** Maximum total length of the values in a shared request. */
+/** Maximum total length of the values in a shared request, except in a strong keyspace with `BULK_FORMAT`. */
 export const JOINED_CHARS_MAX = SMALL_VALUE_BYTES;
 
 /** A put or a delete. */

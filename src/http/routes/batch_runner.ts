@@ -1,28 +1,30 @@
 /**
- * Runs the requests of HTTP batches in rounds, so that other clients are served between rounds. Within a
- * round, requests for the same key run in order, and all other requests run concurrently.
+ * Runs the requests of HTTP batches in rounds. The requests of a round have different keys, and run concurrently. So
+ * the requests for one key run in order.
  * @module
  */
 import { HTTP_BATCH_CHARS_MAX, HTTP_BATCHED_MAX } from "../../protocol/limits.ts";
 import type { Reservation } from "../server/exchange.ts";
 
-/** Maximum number of requests in a round: a few milliseconds of work. */
-const ROUND_COUNT_MAX = 128;
+/** For this long, all batches together may start requests. Then they wait until other clients have had their turn. */
+const SLICE_MS = 2;
 /** Limit on the expected total length of the answers in one round. A single answer may be longer. */
 const ROUND_CHARS_MAX = 512 * 1024;
-/** Assumed length of an answer in the first round. */
-const FIRST_CHARS = 32 * 1024;
+/** The assumed length of the answer to a get, until some are known. */
+export const UNKNOWN_ANSWER_CHARS = 32 * 1024;
 
 /** Limits the total length of the answers to the gets of one batch, and reserves the memory for them. */
 export class BatchRoom {
-  /** The expected length of each answer in the next round. */
-  expectedChars = FIRST_CHARS;
+  /** The expected length of each answer in the present round. */
+  expectedChars: number;
+  #nextExpectedChars = 1;
   readonly #reservation: Reservation | undefined;
   #chars = 0;
   #isFull = false;
   #droppedChars = 0;
 
-  constructor(reservation: Reservation | undefined) {
+  constructor(reservation: Reservation | undefined, expectedChars: number) {
+    this.expectedChars = expectedChars;
     this.#reservation = reservation;
   }
 
@@ -31,14 +33,14 @@ export class BatchRoom {
     return this.#isFull;
   }
 
-  /** The length of the longest answer that was dropped for lack of memory since the last `wait`. */
-  get droppedChars(): number {
-    return this.#droppedChars;
+  /** Records that the answers in the next round may be this long. */
+  expect(chars: number): void {
+    this.#nextExpectedChars = Math.max(this.#nextExpectedChars, chars);
   }
 
   /**
    * Makes room for the answer to a get. `full`: the answer would exceed the limit, which the first answer may.
-   * `later`: there is no memory, and the get must run again after `wait`.
+   * `later`: there is no memory, and the get must run again in a later round.
    */
   take(chars: number): "taken" | "full" | "later" {
     const total = this.#chars + chars;
@@ -46,91 +48,95 @@ export class BatchRoom {
       this.#isFull = true;
       return "full";
     }
-    if (this.#reservation?.tryRaise(total) === false && !this.#isFull) return this.postpone(chars);
+    if (this.#reservation?.tryRaise(total) === false && !this.#isFull) {
+      this.postpone(chars);
+      return "later";
+    }
     this.#chars = total;
     return "taken";
   }
 
-  /** Records that the answer to a get was dropped, so that the get must run again after `wait`. */
-  postpone(chars: number): "later" {
+  /** Records that the answer to a get was dropped for lack of memory. */
+  postpone(chars: number): void {
     this.#droppedChars = Math.max(this.#droppedChars, chars);
-    return "later";
+    this.expect(chars);
   }
 
-  /** Waits for all the memory that the batch may need, so that batches finish one by one and do not grow together. */
-  async wait(): Promise<void> {
+  /**
+   * Prepares the next round. If an answer was dropped, waits for all the memory that the batch may need, so that batches
+   * finish one by one and do not grow together.
+   */
+  async endRound(): Promise<void> {
+    this.expectedChars = this.#nextExpectedChars;
+    this.#nextExpectedChars = 1;
+    if (this.#droppedChars === 0) return;
     const outcome = await this.#reservation!.raise(Math.max(HTTP_BATCH_CHARS_MAX, this.#droppedChars));
     this.#droppedChars = 0;
     if (outcome === "released") this.#isFull = true;
   }
 }
 
+/** The requests of one batch, which are known by their indexes. */
+export interface BatchWork {
+  /** The answers so far. A request that has none after its round runs again. */
+  readonly bodies: readonly (string | undefined)[];
+  /** Sends one request to the replica in each step, until all of the round are sent. Yields the end of that request. */
+  start(round: readonly number[]): Iterable<Promise<void>>;
+}
+
 /** Runs all batches of one replica. */
 export class BatchRunner {
   #inFlightCount = 0;
-  /** Resolves when the next round may begin. */
-  #nextTurn: Promise<void> = Promise.resolve();
+  /** The present slice of time. It ends with a timer, so that the event loop reads the requests of other clients. */
+  #slice: { readonly beganMs: number; readonly ended: Promise<void> } | undefined;
 
-  /**
-   * Runs the requests of one batch, and returns the answers in order. `keyOf`: the name of a request's key. `answer`
-   * returns undefined for a get that must run again because `BatchRoom` said `later`.
-   */
-  async run<Request>(
-    requests: readonly Request[],
-    { keyOf, answer, reservation, hasOnlyWrites }: {
-      keyOf(request: Request): string;
-      answer(request: Request, room: BatchRoom): Promise<string | undefined>;
-      /** Whether the answers are known to be short, so that the first round can have the full size. */
-      readonly hasOnlyWrites?: boolean;
-      readonly reservation?: Reservation | undefined;
-    },
-  ): Promise<string[]> {
-    const room = new BatchRoom(reservation);
-    const answers: string[] = new Array(requests.length);
-    const unanswered = [...requests.keys()];
-    if (hasOnlyWrites) room.expectedChars = 1;
+  /** Runs a batch until each request has its answer. `keys` has the name of each request's key. */
+  async run(work: BatchWork, keys: readonly string[], room: BatchRoom): Promise<void> {
+    // Start a single request at once, as if it had come without a batch. That saves the timer of a slice.
+    const isSliced = keys.length > 1;
+    let unanswered = keys.map((_, index) => index);
     while (unanswered.length > 0) {
-      // Run a single write at once, as a PUT would run. Otherwise the turns would limit the rate of such writes.
-      const isSingleWrite = hasOnlyWrites && requests.length === 1;
-      if (!isSingleWrite) await this.#turn();
+      while (isSliced && !this.#hasTime()) await this.#slice!.ended;
       const fitting = Math.floor(ROUND_CHARS_MAX / room.expectedChars);
-      const count = Math.max(1, Math.min(ROUND_COUNT_MAX, fitting, HTTP_BATCHED_MAX - this.#inFlightCount));
-      const round = unanswered.splice(0, count);
-      await this.#runRound(Map.groupBy(round, (index) => keyOf(requests[index]!)), async (index) => {
-        const text = await answer(requests[index]!, room);
-        if (text !== undefined) answers[index] = text;
-        return text !== undefined;
+      const count = Math.max(1, Math.min(fitting, HTTP_BATCHED_MAX - this.#inFlightCount));
+      const round = firstOfEachKey(unanswered.slice(0, count), keys);
+      this.#inFlightCount += round.length;
+      try {
+        const running: Promise<void>[] = [];
+        for (const ended of work.start(round)) {
+          // Handle a rejection only below. Until then it must not count as unhandled, which would stop the replica.
+          ended.catch(() => {});
+          running.push(ended);
+          while (isSliced && !this.#hasTime()) await this.#slice!.ended;
+        }
+        await Promise.all(running);
+      } finally {
+        this.#inFlightCount -= round.length;
+      }
+      await room.endRound();
+      unanswered = unanswered.filter((index) => work.bodies[index] === undefined);
+    }
+  }
+
+  /** Whether the present slice has time left. Begins a slice if there is none. */
+  #hasTime(): boolean {
+    const nowMs = performance.now();
+    if (this.#slice === undefined) {
+      const { promise: ended, resolve } = Promise.withResolvers<void>();
+      this.#slice = { beganMs: nowMs, ended };
+      setTimeout(() => {
+        this.#slice = undefined;
+        resolve();
       });
-      room.expectedChars = Math.max(room.droppedChars, ...round.map((index) => answers[index]?.length ?? 0));
-      const postponed = round.filter((index) => answers[index] === undefined);
-      unanswered.unshift(...postponed);
-      if (postponed.length > 0) await room.wait();
     }
-    return answers;
+    return nowMs - this.#slice.beganMs < SLICE_MS;
   }
+}
 
-  /**
-   * Waits so that at most one round starts per turn of the event loop. Why: a replica with many batches must
-   * still read the requests of other clients.
-   */
-  async #turn(): Promise<void> {
-    const turn = this.#nextTurn;
-    this.#nextTurn = turn.then(() => new Promise((resolve) => setTimeout(resolve)));
-    await turn;
-  }
-
-  /** Runs the requests of each key in order, until `run` returns false for one. */
-  async #runRound(
-    byKey: ReadonlyMap<string, readonly number[]>,
-    run: (index: number) => Promise<boolean>,
-  ): Promise<void> {
-    this.#inFlightCount += byKey.size;
-    try {
-      await Promise.all([...byKey.values()].map(async (indexes) => {
-        for (const index of indexes) if (!await run(index)) return;
-      }));
-    } finally {
-      this.#inFlightCount -= byKey.size;
-    }
-  }
+function firstOfEachKey(indexes: readonly number[], keys: readonly string[]): number[] {
+  const seen = new Set<string>();
+  return indexes.filter((index) => {
+    const { size } = seen;
+    return seen.add(keys[index]!).size > size;
+  });
 }

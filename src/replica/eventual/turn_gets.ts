@@ -7,7 +7,7 @@
 import { mark } from "../../base/mark.ts";
 import { isMoving } from "../../config/keyspace.ts";
 import { requiredCount } from "../../protocol/level.ts";
-import { PUT_MANY_MAX, SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
+import { READ_MANY_MAX, SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
 import type { Core } from "../core/core.ts";
 import type { Leaves } from "../merkle/leaves.ts";
 import { WITHOUT_TOKENS } from "../sessions/tokens.ts";
@@ -38,7 +38,7 @@ export class TurnGets {
     const group = this.#groups.findLast(([first]) =>
       first!.keyspace === request.keyspace && first!.level === request.level
     );
-    if (group !== undefined && group.length < PUT_MANY_MAX) group.push(request);
+    if (group !== undefined && group.length < READ_MANY_MAX) group.push(request);
     else this.#groups.push([request]);
   }
 

@@ -67,7 +67,10 @@ export function valueChars(request: StrongRequest | Operation): number {
       return request.value.length;
     case "txn":
       return [...request.then, ...request.else].reduce((sum, each) => sum + valueChars(each), 0);
+    case "put_many":
+      return request.entries.reduce((sum, entry) => sum + (entry[1]?.length ?? 0), 0);
     case "get":
+    case "get_many":
     case "delete":
     case "increment":
     case "scan":

@@ -8,6 +8,7 @@ import type { LogEntry } from "../../consensus/messages.ts";
 import type {
   Command,
   CommandResult,
+  PutManyCommand,
   StoredValue,
   TransactionCommand,
   WriteCommand,
@@ -84,6 +85,8 @@ export class Replay {
         return this.#write(command);
       case "txn":
         return this.#transact(command);
+      case "put_many":
+        return this.#putMany(command);
       case "expire":
         for (const key of command.keys) {
           const expires = this.#get(key)?.expires ?? Infinity;
@@ -107,6 +110,14 @@ export class Replay {
   #write({ key, value, stamp, expires, expect }: WriteCommand): boolean {
     if (expect !== undefined && !holds(expect, this.#get(key))) return false;
     this.#set(key, value === undefined ? undefined : { value, stamp, origin: this.#leader, expires });
+    return true;
+  }
+
+  #putMany({ keys, values, stamp, ttls, ttl_start = 0 }: PutManyCommand): true {
+    for (const [at, key] of keys.entries()) {
+      const expires = ttls?.[at] ? ttl_start + ttls[at] : undefined;
+      this.#write({ op: "write", key, value: values[at], stamp, expires });
+    }
     return true;
   }
 

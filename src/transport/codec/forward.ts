@@ -41,6 +41,8 @@ export function parseForwarded(round: number, { reply: input }: Fields): Forward
   switch (answer.kind) {
     case "written":
     case "value":
+    case "answers":
+    case "values":
     case "transacted":
     case "page":
     case "changes":

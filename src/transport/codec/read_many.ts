@@ -2,7 +2,7 @@
 import type { AnswerManyMessage, Copy, ReadManyMessage } from "../../messages/reads_and_writes.ts";
 import { parseVersions } from "../../messages/entry.ts";
 import { type Fields, flag, isCount, isFields, isName, isWireKey } from "../../protocol/fields.ts";
-import { PUT_MANY_MAX } from "../../protocol/limits.ts";
+import { READ_MANY_MAX } from "../../protocol/limits.ts";
 import { isStamp } from "../../versions/stamp.ts";
 
 export function parseReadMany(
@@ -32,5 +32,5 @@ function parseCopy(input: unknown): boolean | Copy | undefined {
 }
 
 function isBatch(input: unknown): input is readonly unknown[] {
-  return Array.isArray(input) && input.length <= PUT_MANY_MAX;
+  return Array.isArray(input) && input.length <= READ_MANY_MAX;
 }

@@ -2,8 +2,8 @@
 import { assertEquals } from "@std/assert";
 import type { Level } from "../../../src/protocol/level.ts";
 import {
-  PUT_MANY_MAX,
   READ_BYTES_IN_FLIGHT_MAX,
+  READ_MANY_MAX,
   REQUESTS_IN_FLIGHT_MAX,
   SMALL_VALUE_BYTES,
 } from "../../../src/protocol/limits.ts";
@@ -47,8 +47,8 @@ Deno.test("The gets of a turn share a message if they have one level, and need n
   assertEquals(asked(stage).sort(), ["read 3", "read 4", "read 5", "read 6", "read_many 1,2"]);
   stage.request(get(1));
   assertEquals(asked(stage), ["read 1"]);
-  stage.requestTogether(Array.from({ length: PUT_MANY_MAX + 2 }, (_, key) => get(key + 10)));
-  assertEquals(asked(stage).map((text) => text.split(",").length), [PUT_MANY_MAX, 2]);
+  stage.requestTogether(Array.from({ length: READ_MANY_MAX + 2 }, (_, key) => get(key + 10)));
+  assertEquals(asked(stage).map((text) => text.split(",").length), [READ_MANY_MAX, 2]);
 });
 
 Deno.test("A get of a large value sends a digest, even alone, unless the value must be withheld", () => {

@@ -79,7 +79,7 @@ Deno.test("The comparisons of gets at ONE leave together, at most 100 ms late, a
 
 Deno.test("A malformed get_many is refused as a whole, and the message names the field", () => {
   const cases: [Record<string, unknown>, string][] = [
-    [{ keys: [] }, "1 to 128 keys"],
+    [{ keys: [] }, "1 to 1024 keys"],
     [{ keys: ["a", 1.5] }, "keys[1]"],
     [{ keys: ["a"], versions: 1 }, "versions"],
     [{ keys: ["a"], session: "" }, 'unknown field "session"'],

@@ -46,11 +46,14 @@ export class KeyClaims {
 
 export function keyUsesOf({ request, keyspace, key }: StrongAsked): KeyUse[] {
   if (!isWrite(request)) return [];
-  if (request.op !== "txn") return [{ key: `${keyspace.name} ${key}`, how: "changes" }];
+  if (request.op !== "txn" && request.op !== "put_many") {
+    return [{ key: `${keyspace.name} ${key}`, how: "changes" }];
+  }
   const use = (given: WireKey, how: KeyUse["how"], renews?: string): KeyUse[] => {
     const parsed = keyspace.parseKey(given);
     return parsed.ok ? [{ key: `${keyspace.name} ${parsed.value}`, how, renews }] : [];
   };
+  if (request.op === "put_many") return request.entries.flatMap(([each]) => use(each, "changes"));
   const renews = isRenewal(request);
   return [
     ...request.if.flatMap((condition) => use(condition.key, condition)),

@@ -65,7 +65,7 @@ export function stamped(
   write: Exclude<Proposal, RegisterCommand | ExpireCommand>,
   stamp: Stamp,
 ): Command {
-  if (write.op === "txn") return { ...write, stamp };
+  if (write.op !== "write") return { ...write, stamp };
   const { key, value, expires, expect, once } = write;
   return { op: "write", key, value, stamp, expires, expect, once };
 }

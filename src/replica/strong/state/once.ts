@@ -383,5 +383,5 @@ function hashOf(outcome: CommandResult): number {
   const { stamp = 0, origin = "" } = "stamp" in outcome ? outcome : {};
   const isNew = "isNew" in outcome && outcome.isNew;
   const hash = hashText(outcome.kind, hashText(origin, hashNumber(stamp, isNew ? 1 : 0)));
-  return hashOfTransaction(outcome, hash);
+  return outcome.kind === "written_many" ? hashText(outcome.created, hash) : hashOfTransaction(outcome, hash);
 }

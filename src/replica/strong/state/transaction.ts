@@ -168,8 +168,9 @@ function bytesOf({ value }: OperationOutcome): number {
   return RESULT_BYTES + (value === undefined ? 0 : utf8Length(JSON.stringify(value)));
 }
 
-/** The approximate size of the stored results of a transaction; 0 for other outcomes. */
+/** The approximate size of the stored results of a transaction or a `put_many`; 0 for other outcomes. */
 export function resultChars(outcome: CommandResult): number {
+  if (outcome.kind === "written_many") return RESULT_BYTES + outcome.created.length;
   if (outcome.kind !== "transacted") return 0;
   return outcome.results.reduce((sum, { value = "" }) => sum + RESULT_BYTES + value.length, 0);
 }

@@ -1,0 +1,143 @@
+/** Sends the requests of one HTTP batch, together where possible, and collects the bodies of their answers. @module */
+import type { Result } from "../../base/failure.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
+import type { Failure } from "../../protocol/failure.ts";
+import type { Fields } from "../../protocol/fields.ts";
+import { GET_MANY_CHARS_MAX } from "../../protocol/limits.ts";
+import type { Reply } from "../../protocol/reply.ts";
+import type { KeyRequest } from "../../protocol/request.ts";
+import { joinSessions } from "../../protocol/tokens.ts";
+import { isWireId } from "../../transport/codec/request.ts";
+import { askToRead, errorResponse, type HttpRequest, isWithheld } from "../server/exchange.ts";
+import { type BatchRoom, UNKNOWN_ANSWER_CHARS } from "./batch_runner.ts";
+import { getBodies, Joined, putBodies } from "./joined_requests.ts";
+import { askForKey, replyResponse } from "./key_request.ts";
+import type { Backend } from "./route.ts";
+import { jsonReply } from "./value_forms.ts";
+
+const NO_ROOM = errorResponse({
+  code: "overloaded",
+  message: "the response to this batch has reached its size limit; get the key in another batch",
+}).body;
+
+interface BatchAnswersOptions extends Pick<Backend, "ask" | "config"> {
+  readonly http: HttpRequest;
+  readonly requests: readonly Fields[];
+  readonly room: BatchRoom;
+  readonly isJson: boolean;
+  readonly session: string | undefined;
+  /** Parses a request, which continues `session` unless it has its own. */
+  parse(given: Fields, session: string | undefined): Result<KeyRequest, Failure>;
+}
+
+export class BatchAnswers {
+  /** The body of each request that has its answer. */
+  readonly bodies: (string | undefined)[];
+  /** The session of the batch, which includes the answers so far. */
+  session: string | undefined;
+  readonly #options: BatchAnswersOptions;
+  /** The indexes of the requests that must be sent alone, because a shared request has failed. */
+  readonly #alone = new Set<number>();
+
+  constructor(options: BatchAnswersOptions) {
+    this.#options = options;
+    this.bodies = new Array(options.requests.length);
+    this.session = options.session;
+  }
+
+  /** See `BatchWork.start`. */
+  *start(round: readonly number[]): Generator<Promise<void>> {
+    const { requests, room, config, parse } = this.#options;
+    const open: Record<"reads" | "writes", Joined | undefined> = { reads: undefined, writes: undefined };
+    for (const index of round) {
+      const parsed = parse(requests[index]!, this.session);
+      if (!parsed.ok) {
+        this.#set(index, errorResponse(parsed.failure).body);
+        continue;
+      }
+      const request = parsed.value;
+      const kind = request.op === "get" ? "reads" : "writes";
+      if (kind === "reads" && room.isFull) {
+        this.#set(index, NO_ROOM);
+        continue;
+      }
+      const mayJoin = !this.#alone.has(index) && !mayNeedSteps(request, config);
+      if (!mayJoin || !open[kind]?.accepts(request, room.expectedChars)) {
+        // Send the open group first, so that writes start in the order of the batch.
+        if (open[kind] !== undefined) yield this.#sendJoined(open[kind]);
+        open[kind] = mayJoin ? Joined.for(request, config) : undefined;
+      }
+      if (open[kind] === undefined) yield this.#send(index, request);
+      else open[kind].add(index, request);
+    }
+    if (open.writes !== undefined) yield this.#sendJoined(open.writes);
+    if (open.reads !== undefined) yield this.#sendJoined(open.reads);
+  }
+
+  async #send(index: number, request: KeyRequest): Promise<void> {
+    const { ask, http, requests, room, isJson } = this.#options;
+    const send = request.op === "get" ? askToRead(ask, http, room.expectedChars) : ask;
+    const result = await askForKey(send, request);
+    if (this.session !== undefined && requests[index]!.session === undefined) {
+      const next = sessionOf(result);
+      if (next !== undefined) this.session = joinSessions(this.session, next) ?? this.session;
+    }
+    if (isWithheld(result)) room.postpone(result.failure.withheld_chars);
+    else this.#set(index, (isJson ? jsonReply : replyResponse)(result).body);
+  }
+
+  async #sendJoined(joined: Joined): Promise<void> {
+    const { indexes, requests } = joined;
+    if (indexes.length === 1) return await this.#send(indexes[0]!, requests[0]!);
+    const { ask, http, room, isJson } = this.#options;
+    const isRead = requests[0]!.op === "get";
+    const result = await (isRead ? askToRead(ask, http, indexes.length * room.expectedChars) : ask)(
+      joined.request,
+    );
+    if (isWithheld(result)) return room.postpone(result.failure.withheld_chars);
+    if (!result.ok) {
+      // A failure may be due to one invalid key, or to the total size. Then let each request get its own answer.
+      if (!joined.sharesFailure(result.failure)) return this.#split(joined);
+      const { body } = errorResponse(result.failure);
+      return indexes.forEach((index) => this.#set(index, body));
+    }
+    const reply = result.value;
+    if (reply.kind !== "values") return putBodies(reply).forEach((body, at) => this.#set(indexes[at]!, body));
+    if (reply.shared === undefined) return this.#split(joined);
+    const bodies = getBodies(reply, {
+      gets: requests,
+      receipt: reply.shared,
+      respond: isJson ? jsonReply : undefined,
+    });
+    bodies.forEach((body, at) => this.#set(indexes[at]!, body));
+    if (bodies.length < indexes.length) room.expect(GET_MANY_CHARS_MAX / (bodies.length + 1));
+  }
+
+  /** Leaves the requests of a group for later rounds, in which they are sent alone. */
+  #split({ indexes, requests }: Joined): void {
+    for (const index of indexes) this.#alone.add(index);
+    if (requests[0]!.op === "get") this.#options.room.expect(UNKNOWN_ANSWER_CHARS);
+  }
+
+  /** Records the answer to a request, unless it is a get for which there is no memory yet. */
+  #set(index: number, body: string): void {
+    const { requests, room } = this.#options;
+    const { op, id } = requests[index]!;
+    const verdict = op === "get" ? room.take(body.length) : "taken";
+    if (verdict === "later") return;
+    const text = verdict === "taken" ? body : NO_ROOM;
+    room.expect(text.length);
+    this.bodies[index] = isWireId(id) ? `{"id":${JSON.stringify(id)},${text.slice(1)}` : text;
+  }
+}
+
+/** Whether `askForKey` may have to send further requests, to delete the siblings of a key. */
+function mayNeedSteps({ op, keyspace }: KeyRequest, config: ClusterConfig): boolean {
+  return op === "delete" && config.keyspaces.get(keyspace ?? config.defaultKeyspace)?.siblings === true;
+}
+
+/** The session token of a reply or failure. */
+function sessionOf(result: Result<Reply, Failure>): string | undefined {
+  if (!result.ok) return result.failure.session;
+  return "receipt" in result.value ? result.value.receipt.session : undefined;
+}

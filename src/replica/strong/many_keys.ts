@@ -1,0 +1,75 @@
+/**
+ * The limits of `put_many` and `get_many` in a strong keyspace. The puts of one request share one entry of the log, and
+ * its gets share one read round. `../batches.ts` handles a request that cannot do so key by key.
+ * @module
+ */
+import { utf8Length } from "../../base/bytes.ts";
+import { fitOneEntry, type Settings } from "../../config/cluster.ts";
+import type { StoredValue } from "../../messages/command.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
+import type { Failure } from "../../protocol/failure.ts";
+import { GET_MANY_CHARS_MAX } from "../../protocol/limits.ts";
+import type { GetManyRequest, PutManyRequest, WireKey } from "../../protocol/request.ts";
+import type { StateMachine } from "./state/state_machine.ts";
+
+/** Why the keys of a request cannot be handled together; undefined if they can. */
+export function manyKeysProblem(
+  keyspace: Keyspace,
+  request: PutManyRequest | GetManyRequest,
+  settings: Settings,
+): Failure | undefined {
+  if (request.op === "put_many") return putsProblem(keyspace, request, settings);
+  for (const key of request.keys) {
+    const parsed = keyspace.parseKey(key);
+    if (!parsed.ok) return parsed.failure;
+  }
+  return undefined;
+}
+
+function putsProblem(
+  keyspace: Keyspace,
+  { entries }: PutManyRequest,
+  settings: Settings,
+): Failure | undefined {
+  const { valueBytesMax } = settings;
+  const written = new Set<string>();
+  let chars = 0;
+  for (const [key, value] of entries) {
+    const parsed = keyspace.parseKey(key);
+    if (!parsed.ok) return parsed.failure;
+    // Keep deletes out of an entry with puts, because a replica that is short of room refuses only the puts.
+    if (value === undefined) {
+      return { code: "malformed_request", message: 'a put_many with "once" cannot delete; use a txn' };
+    }
+    if (written.has(parsed.value)) {
+      const message = `a put_many with "once" writes the key ${
+        JSON.stringify(key)
+      } twice; write each key once`;
+      return { code: "malformed_request", message };
+    }
+    written.add(parsed.value);
+    // A UTF-16 code unit takes at most three bytes in UTF-8, so a short value need not be measured.
+    if (3 * value.length > valueBytesMax && utf8Length(value) > valueBytesMax) {
+      const message = `the value has ${utf8Length(value)} bytes; value_bytes_max is ${valueBytesMax}`;
+      return { code: "too_large", message };
+    }
+    chars += String(key).length + value.length;
+  }
+  if (fitOneEntry(settings, entries.length, chars)) return undefined;
+  const message = `${entries.length} puts with ${chars} characters do not fit into one entry of the log; ` +
+    "send fewer in each put_many, and a large value with put";
+  return { code: "too_large", message };
+}
+
+/** The values of the first keys, as many as fit into the answer to a `get_many`. */
+export function readValues(state: StateMachine, keys: readonly WireKey[]): (StoredValue | undefined)[] {
+  const found: (StoredValue | undefined)[] = [];
+  let chars = 0;
+  for (const key of keys) {
+    const stored = state.get(key);
+    chars += stored?.value.length ?? 0;
+    if (chars > GET_MANY_CHARS_MAX) break;
+    found.push(stored);
+  }
+  return found;
+}
