@@ -4,14 +4,7 @@
  * @module
  */
 import { type ByteString, equalBytes } from "../../base/bytes.ts";
-import type {
-  EntryRange,
-  KeyRange,
-  StoreReader,
-  StoreResult,
-  StoreSnapshot,
-  StoreWrite,
-} from "../../ports.ts";
+import type { EntryRange, KeyRange, StoreResult, StoreSnapshot, StoreView, StoreWrite } from "../../ports.ts";
 
 /** The range of all entries in a store. */
 export const EVERYTHING: EntryRange = {
@@ -34,7 +27,7 @@ export interface ExpectedEntries {
 }
 
 export interface StoreModelOptions {
-  readonly store: StoreReader;
+  readonly store: StoreView;
   /** Undefined if nothing is known about the disk. */
   readonly expected: ExpectedEntries | undefined;
   /** Whether the store derives this entry by itself. `BeliefWatch` compares those with a recount. */
@@ -61,9 +54,9 @@ export class StoreModel implements ExpectedEntries {
 
   /** Checks what the store has recovered, and begins with that. Requires: the store has no hidden damage. */
   constructor(options: StoreModelOptions) {
-    const { store, expected } = options;
+    const { store, expected, isDerived } = options;
     this.#options = options;
-    const entries = this.#scan(store);
+    const entries = store.scan(EVERYTHING).entries.filter(({ key }) => !isDerived(key));
     for (const { key, value } of entries) this.values.set(key, value);
     if (expected !== undefined) this.#compare("a restart changes no entry", entries, expected);
   }
@@ -113,13 +106,26 @@ export class StoreModel implements ExpectedEntries {
    * number of its flushes and compactions. Requires: the same as for `onRead`.
    */
   onTick(rewriteCount: number): void {
-    const { store, isDamaged } = this.#options;
+    const { store, isDamaged, isDerived } = this.#options;
     if (rewriteCount === this.#rewriteCount || !this.#takeCredit() || isDamaged()) return;
     this.#rewriteCount = rewriteCount;
-    const expected = { values: this.values, isUncertain: () => false };
-    const descending = this.#scan(store, { isReverse: true });
-    this.#compare("a reverse scan shows the last value of each key", descending.reverse(), expected);
-    this.#compare("a scan shows the last value of each key", this.#scan(store), expected);
+    const expected = { values: this.values, isUncertain: isDerived };
+    // Scan in two parts, so that scans also begin and end in the middle of tables.
+    const [middle = EVERYTHING.begin] = this.#written;
+    const parts = [{ ...EVERYTHING, end: middle }, { ...EVERYTHING, begin: middle }];
+    const forwards = parts.flatMap((part) => store.scan(part).entries);
+    const backwards = parts.flatMap((part) =>
+      store.scan({ ...part, isReverse: true, mayShare: true }).entries.toReversed()
+    );
+    this.#compare("a scan shows the last value of each key", forwards, expected);
+    this.#compare("a reverse scan shows the last value of each key", backwards, expected);
+    // A snapshot knows no gaps, so this comparison also notices a gap that hides derived entries.
+    const snapshot = store.snapshot();
+    this.#compare("a scan shows what a snapshot shows", forwards, {
+      values: new Map(snapshot.scan(EVERYTHING).entries.map(({ key, value }) => [key, value])),
+      isUncertain: () => false,
+    });
+    snapshot.end();
     for (const key of this.#written) this.onRead(key, store.get(key));
     this.#written.clear();
   }
@@ -129,14 +135,16 @@ export class StoreModel implements ExpectedEntries {
     if (!this.#takeCredit()) return snapshot;
     // Leave out the unanswered writes, because the snapshot may be taken between the answers of one commit.
     const pending = new Set(this.#pendingCounts.keys());
-    const expected = { values: new Map(this.values), isUncertain: (key: ByteString) => pending.has(key) };
+    const isUncertain = (key: ByteString): boolean => pending.has(key) || this.#options.isDerived(key);
+    const expected = { values: new Map(this.values), isUncertain };
     let isEnded = false;
     return {
       get: (key) => snapshot.get(key),
       scan: (range) => snapshot.scan(range),
       end: () => {
         if (!isEnded && !this.#options.isDamaged()) {
-          this.#compare("a snapshot shows the moment at which it was taken", this.#scan(snapshot), expected);
+          const { entries } = snapshot.scan(EVERYTHING);
+          this.#compare("a snapshot shows the moment at which it was taken", entries, expected);
         }
         isEnded = true;
         snapshot.end();
@@ -151,16 +159,12 @@ export class StoreModel implements ExpectedEntries {
   }
 
   #set(key: ByteString, value: Uint8Array | undefined): void {
+    if (this.#options.isDerived(key)) return;
     // Keep a copy, because the store may reuse the memory of a value.
     if (value === undefined) this.values.delete(key);
     else this.values.set(key, value.slice());
     this.#written.add(key);
     this.#credit += ENTRIES_PER_WRITE;
-  }
-
-  #scan(store: StoreReader, { isReverse = false } = {}): StoreWrite[] {
-    const { entries } = store.scan({ ...EVERYTHING, isReverse, mayShare: isReverse });
-    return entries.filter(({ key }) => !this.#options.isDerived(key));
   }
 
   #expect(invariant: string, key: ByteString, value: Uint8Array | undefined): void {
@@ -170,7 +174,7 @@ export class StoreModel implements ExpectedEntries {
   }
 
   #compare(invariant: string, entries: readonly StoreWrite[], expected: ExpectedEntries): void {
-    const { report, isDerived } = this.#options;
+    const { report } = this.#options;
     const shown = new Set<ByteString>();
     let previous: ByteString | undefined;
     for (const { key, value } of entries) {
@@ -183,7 +187,7 @@ export class StoreModel implements ExpectedEntries {
       if (difference !== undefined && !expected.isUncertain(key)) return report(invariant, difference);
     }
     for (const [key, value] of expected.values) {
-      if (shown.has(key) || expected.isUncertain(key) || isDerived(key)) continue;
+      if (shown.has(key) || expected.isUncertain(key)) continue;
       return report(invariant, differenceOf(key, undefined, value)!);
     }
   }
