@@ -29,7 +29,7 @@ const STALL_MS_MIN = 1000;
 /** The client number of the first program of `quietDuringStall`. No other step uses these programs. */
 const FIRST_QUIET = 400;
 
-/** A program deletes several keys at once near these times, and near the start of a few faults. */
+/** Programs delete, put and get several keys at once near these times, and near the start of a few faults. */
 const CLEARINGS_MS = [4000, 9000, 14_000];
 const CLEARED_FAULTS_MAX = 4;
 
@@ -57,6 +57,7 @@ export function withPrograms(scenario: Scenario): Scenario {
     ...habits.busyWatches(random.between(15_000, 30_000)),
     ...stalls.slice(0, 2).flatMap((stall, index) => habits.quietDuringStall(stall, FIRST_QUIET + index)),
     ...clearingsMs.flatMap((atMs) => habits.clearing(atMs)),
+    ...clearingsMs.flatMap((atMs) => habits.strongBatches(atMs)),
   ];
   return { ...scenario, clients, steps: steps.filter(({ atMs }) => atMs < scenario.phases.faultsMs) };
 }
@@ -235,6 +236,34 @@ class Habits {
       ...this.#like({ ...first, key: random.pick(keys) }, random.chance(750) ? "delete" : "put", atMs),
       isConcurrent: true,
     }));
+  }
+
+  /**
+   * Generates puts of different text keys, which can share an entry in a strong keyspace, and then gets of these keys,
+   * which can share a read round. The first put may have a TTL, which the others must not get.
+   */
+  strongBatches(nearMs: number): Step[] {
+    const random = this.#random;
+    const atMs = Math.max(0, nearMs + random.pick([-20, -2, 10]));
+    const puts = this.#plain.filter(({ op, key, level, atMs: dueMs }) =>
+      op === "put" && dueMs <= atMs && typeof key === "string" && level === "LINEARIZABLE"
+    );
+    if (puts.length === 0) return [];
+    const first = random.pick(puts);
+    const others = puts.filter(({ keyspace }) => keyspace === first.keyspace);
+    const keys = [...new Set([first.key, ...Array.from({ length: 3 }, () => random.pick(others).key)])];
+    const batch = (op: Step["op"], client: number, afterMs: number): Step[] =>
+      keys.map((key) => ({
+        ...this.#like({ ...first, client, key }, op, atMs + afterMs),
+        level: "LINEARIZABLE",
+        ttlMs: key === first.key ? first.ttlMs : 0,
+        isConcurrent: true,
+      }));
+    return [
+      ...batch("put", first.client, 0),
+      ...batch("get", random.pick(this.#clients), random.pick([10, 30, 300])),
+      ...batch("get", first.client, first.ttlMs + 1000),
+    ];
   }
 
   /**
