@@ -149,8 +149,8 @@ export const STRONG_BUGS = {
   snapshot_of_two_moments: {
     changes: [{
       file: "replica/strong/state/values.ts",
-      find: "stored: this.#store.snapshot(),",
-      put: "stored: { get: this.#store.get, scan: (range) => this.#store.scan(range), end: () => {} },",
+      find: "this.#store.snapshot()",
+      put: "{ get: this.#store.get, scan: (range) => this.#store.scan(range), end: () => {} }",
     }],
     draw: { ...STRONG, faults: ["wipe", "kill", "partition"] },
     test: "tests/replica/strong/state/state_machine_test.ts",
@@ -180,8 +180,8 @@ export const STRONG_BUGS = {
   watch_omits_deletes: {
     changes: [{
       file: "replica/strong/state/state_machine.ts",
-      find: "if (stored !== undefined || value !== undefined) {",
-      put: "if (value !== undefined) {",
+      find: "(old ?? next) !== undefined",
+      put: "next !== undefined",
     }],
     draw: { restarts: true },
     judge: "watches",
@@ -309,5 +309,57 @@ export const STRONG_BUGS = {
     judge: "linearizability",
     test: "tests/replica/strong/expired_keys_test.ts",
     testName: "only one wins",
+  },
+  flush_without_applied_record: {
+    changes: [{
+      file: "replica/strong/state/applied_state.ts",
+      find: "this.#store.beforeFreeze = () => this.#writeState();",
+      put: "",
+    }],
+    draw: STRONG,
+    test: "tests/replica/strong/state/applied_state_test.ts",
+    testName: "A flush between any two entries",
+  },
+  flush_without_outcomes: {
+    changes: [{
+      file: "replica/strong/state/raft_store.ts",
+      find: "store.replace(outcomeKey(keyspace, outcome), toJson(outcome));",
+      put: "void outcome;",
+    }],
+    draw: STRONG,
+    test: "tests/replica/strong/state/applied_state_test.ts",
+    testName: "A flush between any two entries",
+  },
+  log_deleted_before_flush: {
+    changes: [{
+      file: "replica/strong/state/ordered_writer.ts",
+      find: "this.#stored.replace(logKey(this.#keyspace, first), undefined);",
+      put: "this.#queue.apply([{ key: logKey(this.#keyspace, first), value: NOTHING }], () => {});",
+    }],
+    draw: STRONG,
+    test: "tests/replica/strong/state/raft_store_test.ts",
+    testName: "a restart finds all acknowledged log entries",
+  },
+  start_behind_commit: {
+    changes: [{
+      file: "replica/strong/state/raft_store.ts",
+      find: "isKnown ? committed.index : 0",
+      put: "0",
+    }],
+    draw: STRONG,
+    test: "tests/replica/strong/state/applied_state_test.ts",
+    testName: "A start applies the log again",
+  },
+  applied_before_term: {
+    changes: [{ file: "replica/strong/member.ts", find: "log, raft.applicable,", put: "log, commit," }],
+    draw: STRONG,
+    test: "tests/sim/strong/disk_full_test.ts",
+    testName: "applies no entry of a term",
+  },
+  snapshot_before_flush: {
+    changes: [{ file: "replica/strong/state/raft_store.ts", find: "this.#writer.awaitFlush();", put: "" }],
+    draw: STRONG,
+    test: "tests/replica/strong/state/applied_state_test.ts",
+    testName: "deleted just before a snapshot",
   },
 } satisfies Readonly<Record<string, Bug>>;

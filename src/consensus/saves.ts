@@ -16,6 +16,7 @@ export type SaveTicket = number;
 export interface NextSave {
   readonly ticket: SaveTicket;
   readonly first: number;
+  readonly last: number;
   readonly state: HardState | undefined;
 }
 
@@ -42,6 +43,8 @@ export class Saves {
   readonly #pending = new Map<SaveTicket, Save>();
   #lastTicket: SaveTicket = 0;
   #isDiskFull = false;
+  /** Whether the disk has refused the last save that ended. */
+  #wasRefused = false;
 
   constructor(state: HardState, lastIndex: number) {
     this.#state = this.#submitted = state;
@@ -52,6 +55,11 @@ export class Saves {
   /** All entries up to this index are on disk. */
   get index(): number {
     return this.#index;
+  }
+
+  /** The term on disk. */
+  get term(): number {
+    return this.#state.term;
   }
 
   /** The first entry that has to be written. */
@@ -97,7 +105,9 @@ export class Saves {
     const isNew = !this.isSubmitted(state) || (first <= last && !this.holds(state));
     if (!isNew && first > last) return undefined;
     const unsaved = isNew ? state : undefined;
-    return { ticket: this.begin(unsaved, last), first, state: unsaved };
+    // After a refusal, save a new term alone. It may fit where the entries do not, and lets the member apply them.
+    const end = this.#wasRefused && !this.isSubmitted(state) ? first - 1 : last;
+    return { ticket: this.begin(unsaved, end), first, last: end, state: unsaved };
   }
 
   /** Records that the entries up to `last` are being written, along with `state` if defined. */
@@ -115,6 +125,7 @@ export class Saves {
     if (save === undefined) return;
     this.#pending.delete(ticket);
     const { state, first, last } = save;
+    this.#wasRefused = !isStored;
     if (!isStored) {
       this.#isDiskFull = true;
       if (state !== undefined) this.#submitted = this.#state;

@@ -24,14 +24,8 @@ export class Compactions {
       return queue.refuse(id, failures.overloaded(selfId, `${this.#openCount} compactions`, REQUESTS_MAX));
     }
     this.#openCount++;
-    let waitCount = groups.length + 1;
-    const onStored = (): void => {
-      if (--waitCount === 0) queue.compact((result) => this.#end(id, result));
-    };
-    // Flush the state of each Raft group before compacting. Deletes in strong keyspaces reach the store with a delay,
-    // so the compaction would otherwise not free their space.
-    for (const group of groups) group.storeState(onStored);
-    onStored();
+    for (const group of groups) group.release();
+    queue.compact((result) => this.#end(id, result));
   }
 
   #end(id: RequestId, { beforeBytes, afterBytes, isComplete }: CompactResult): void {

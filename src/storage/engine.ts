@@ -16,6 +16,7 @@
  * - Merging when a write is queued can lose writes (H1). So the merge runs after the sync, in log order, as
  *   in replay.
  * - Reads must not show data that a crash can still lose (H2). So the memtable changes only after the sync.
+ * - An unlogged write (`unlogged.ts`) goes straight to the memtable. Its owner must be able to repeat it.
  * - Corruption can look like an incomplete write at the end of the log (H3): see `recovery.ts`. An idle log
  *   is sealed with a frame without writes, which proves that the previous frame was synced.
  * - Recovery may read data that is only in the page cache (H5). So `open` writes the entries that are only in
@@ -125,7 +126,7 @@ export class Engine implements Store {
       ...opened,
       ...options,
       applied: () => this.#applied,
-      loggedBytes: () => this.#counters.loggedBytes,
+      loggedBytes: () => this.#counters.loggedBytes + entries.unlogged.bytes,
       halt: (cause) => this.#halt(cause),
     });
   }
@@ -143,7 +144,7 @@ export class Engine implements Store {
     return engine;
   }
 
-  /** Reads only synced data. If a read throws `CorruptionError`, the caller must halt. */
+  /** Shows only synced and unlogged writes. If a read throws `CorruptionError`, the caller must halt. */
   get reader(): StoreView {
     return this.#entries;
   }
@@ -191,12 +192,18 @@ export class Engine implements Store {
 
   /** See `Store`. */
   flush(): void {
-    if (this.#state === "open" && this.#queue.length > 0) this.#start();
+    if (this.#state !== "open") return;
+    if (this.#queue.length > 0) this.#start();
+    if (!this.#entries.unlogged.isEmpty) this.#maintenance.work();
   }
 
   /** See `Store`. After a halt or `close` there may be no answer. */
   compact(done: (result: CompactResult) => void): void {
-    if (this.#state === "open") this.#maintenance.reclaim(done);
+    if (this.#state !== "open") return;
+    if (this.#entries.unlogged.bytes === 0) return this.#maintenance.reclaim(done);
+    // Append a frame first. A pass waits until the last frame is in a table, and so for all earlier unlogged writes.
+    this.apply([], () => this.#maintenance.reclaim(done));
+    this.#start();
   }
 
   /** See `Store`. Each call usually checks only a small part of the tables. */

@@ -64,12 +64,14 @@ class Entries extends Map<ByteString, Uint8Array> {
 
 /** The durable entries, and the writes that are not yet synced. */
 export class StageDisk implements Store {
-  /** The durable entries. */
+  /** The entries, with the unlogged writes that are not flushed yet. */
   readonly entries = new Entries();
   /** The file of the configuration. */
   configuration: Uint8Array | undefined;
   /** While true, writes wait for `sync`. Reads are still answered. */
   isHeld = false;
+  /** While true, the memtable is flushed only on demand. Otherwise it is also flushed after each stored batch. */
+  keepsMemtable = false;
   /** The size of the largest batch that fits on the disk. */
   roomBytes = Infinity;
   /** The number of writes in each batch, in order. */
@@ -80,8 +82,22 @@ export class StageDisk implements Store {
   #waiting: (() => void)[] = [];
   #merge: Merge = mergeOf({ keyspaces: new Map() });
   #segmentBytes = Infinity;
-  /** Reads the durable entries. */
-  readonly reader: StoreView = {
+  /** The durable values of the keys that unlogged writes have changed. */
+  readonly #durable = new Map<ByteString, Uint8Array | undefined>();
+  readonly #owners = new Map<string, () => void>();
+  readonly reader: StoreView & { isBackedUp: boolean } = {
+    isBackedUp: false,
+    replace: (key, value) => {
+      const old = this.entries.get(key);
+      if (!this.#durable.has(key)) this.#durable.set(key, old);
+      this.#change(key, value);
+      return old;
+    },
+    beforeFreeze: (owner, complete) => void this.#owners.set(owner, complete),
+    ensureFlushed: (owner) => {
+      if (this.#owners.has(owner) && !this.isHeld && this.roomBytes > 0) this.flushMemtable();
+      return !this.#owners.has(owner);
+    },
     get: (key) => this.entries.get(key),
     scan: (range) => scan(this.entries, range),
     snapshot: () => {
@@ -137,12 +153,27 @@ export class StageDisk implements Store {
 
   /** Writes an entry directly to the disk, without a request to the store. */
   plant(key: ByteString, value: Uint8Array): void {
-    this.#derive?.onChanged(key, this.entries.get(key), value, this.#put);
-    this.entries.set(key, value);
+    this.#durable.delete(key);
+    this.#change(key, value);
   }
 
-  /** Discards the waiting writes without an answer. */
+  #change(key: ByteString, value: Uint8Array | undefined): void {
+    this.#derive?.onChanged(key, this.entries.get(key), value, this.#put);
+    this.#put(key, value);
+  }
+
+  /** Makes the unlogged writes durable. */
+  flushMemtable(): void {
+    for (const complete of this.#owners.values()) complete();
+    this.#owners.clear();
+    this.#durable.clear();
+  }
+
+  /** Discards the waiting writes without an answer, and undoes the unlogged writes that are not flushed. */
   losePower(): void {
+    for (const [key, value] of this.#durable) this.#change(key, value);
+    this.#durable.clear();
+    this.#owners.clear();
     this.#waiting = [];
     this.isHeld = false;
   }
@@ -161,8 +192,10 @@ export class StageDisk implements Store {
       const merged = this.#merge(key, old, value, this.reader);
       if (merged !== old) this.#derive?.onChanged(key, old, merged, this.#put);
       this.#put(key, merged);
+      this.#durable.delete(key);
       return { old, new: merged };
     });
+    if (!this.keepsMemtable) this.flushMemtable();
     return { kind: "applied", changes };
   }
 }

@@ -4,7 +4,6 @@ import type { StoreReader } from "../../src/ports.ts";
 import type { WireKey } from "../../src/protocol/request.ts";
 import type { StoredValue } from "../../src/messages/command.ts";
 import { type FrozenState, StateMachine } from "../../src/replica/strong/state/state_machine.ts";
-import { encodeRecord } from "../../src/versions/record.ts";
 import { configOf } from "./replica_stage.ts";
 import { StageDisk } from "./stage_disk.ts";
 
@@ -22,7 +21,7 @@ export class StrongState {
 
   constructor(leader = "r1.e1", disk = new StageDisk()) {
     this.disk = disk;
-    const { get, scan, snapshot } = disk.reader;
+    const { scan, snapshot } = disk.reader;
     let count = 0;
     const inSteps = (scan: StoreReader["scan"]): StoreReader["scan"] => (range) => {
       // The engine returns such a page after it has passed many deleted keys.
@@ -32,7 +31,7 @@ export class StrongState {
       return scan({ ...range, countMax: Math.min(PAGE_COUNT, range.countMax) });
     };
     this.state = new StateMachine(STRONG_KEYSPACE, {
-      get,
+      ...disk.reader,
       scan: inSteps(scan),
       snapshot: () => {
         const stored = snapshot();
@@ -40,23 +39,6 @@ export class StrongState {
       },
     });
     this.state.leader = leader;
-  }
-
-  /** Stores the changes, as a replica does from time to time. */
-  store(): void {
-    this.beginStore()();
-    this.state.onStored();
-  }
-
-  /** Takes the changes. The result writes them to the disk. */
-  beginStore(): () => void {
-    const { values } = this.state.takeChanges();
-    return () => {
-      for (const [key, held] of values) {
-        if (held === null) this.disk.entries.delete(key);
-        else this.disk.entries.set(key, encodeRecord([held]));
-      }
-    };
   }
 
   /** All values, read through a view. */

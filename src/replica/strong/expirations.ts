@@ -24,8 +24,8 @@ import type { Groups } from "./groups.ts";
 const KEYS_CHARS_MAX = 6 * 1024;
 
 /**
- * The pause after a sweep has found expired values and reached the end of the expiry index. The index lags
- * behind the log by about a second, so an immediate new sweep would find the removed values again.
+ * The pause after a sweep has found expired values and reached the end of the expiry index. An immediate new
+ * sweep would find those again that it could not remove, such as leases that are still held.
  */
 const AGAIN_MS = 1000;
 
@@ -66,7 +66,7 @@ export class Expirations {
     then: (unsettled: Unsettled | undefined, removedCount: number) => void,
   ): void {
     const { state, keyspace } = group;
-    if (!state.hasExpiring && !this.#index.mayHave(keyspace.name)) return then(undefined, 0);
+    if (!this.#index.mayHave(keyspace.name)) return then(undefined, 0);
     const expiring = keys.filter((key) => state.get(key)?.expires !== undefined);
     // Return before calling `agreedWallMs` (the time that the clocks of most members have passed), which is slow in
     // large clusters. Most keys never expire.

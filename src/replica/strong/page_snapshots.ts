@@ -74,7 +74,7 @@ export class PageSnapshots {
     }
     snapshot.usedMs = queue.now.monotonicMs;
     const bounds = pageBounds(range, config.settings.valueBytesMax);
-    const { entries, more } = readPage(snapshot.values, keyspace, range, bounds);
+    const { entries, more } = readPage(snapshot.values.stored, keyspace, range, bounds);
     if (!more) this.#end(id);
     const isLive = ({ key, versions }: StoredEntry): boolean =>
       !hasExpiredValue(versions[0]!, snapshot.wallMs) || snapshot.isHeld(keyspace.wireKey(key), versions[0]!);

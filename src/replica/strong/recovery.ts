@@ -69,7 +69,10 @@ export class Recovery {
     const record = this.#nextRecord(raft);
     const alone = { term: log.lastTerm, membership: { voters: [member.identity.self], learners: [] } };
     member.enter("recovering");
-    member.store.saveLog({ member: record, log, first: log.lastIndex + 1, entries: [alone] }, (isStored) => {
+    // Store the commit index again, because a restart ignores that of another generation.
+    const committed = { ...member.committed!, generation: record.generation };
+    const change = { member: record, committed, log, first: log.lastIndex + 1, entries: [alone] };
+    member.store.saveLog(change, (isStored) => {
       member.enter(isStored ? "joined" : "chosen");
       this.#overrulesExclusion = !isStored && member.awaitsExclusion;
       this.#options.directory.lineage.onRecoveryEnded(member.keyspace.name, { isStored });

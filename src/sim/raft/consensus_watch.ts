@@ -13,7 +13,7 @@ import type { VoterState } from "../../consensus/register.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { keyspacesOf } from "../../placement/keyspace.ts";
 import { entriesOf } from "../../placement/store_pages.ts";
-import type { KeyRange, Now, StoreReader, StoreWrite } from "../../ports.ts";
+import type { KeyRange, Now, StoreView, StoreWrite } from "../../ports.ts";
 import type { Agreed } from "../../protocol/agreed.ts";
 import type { Ticket } from "../../replica/core/event.ts";
 import type { Machine } from "../../replica/runner.ts";
@@ -22,6 +22,8 @@ import type { GroupObserver } from "../../replica/strong/observer.ts";
 import { MemberWatch } from "./member_watch.ts";
 import { Replay } from "./replay.ts";
 import { type Report, StoredGroup } from "./stored_group.ts";
+import { checkStoredState } from "./stored_state.ts";
+import { keyspaceOf, UnloggedWatch } from "./unlogged_watch.ts";
 import { VoterWatch } from "./voter_watch.ts";
 import type { GroupFacts } from "./watched.ts";
 
@@ -33,7 +35,9 @@ export interface StartedProcess {
   readonly id: ReplicaId;
   /** The configuration that the process runs now. */
   readonly config: ClusterConfig;
-  readonly store: StoreReader;
+  readonly store: StoreView;
+  /** The number of memtables that the store has flushed. */
+  readonly flushCount: () => number;
   /** The stored vote on the configuration. */
   readonly vote: VoterState<Agreed>;
   readonly isOldCopy: boolean;
@@ -49,6 +53,8 @@ export interface StartedProcess {
 export interface ProcessWatch {
   observing(keyspace: string, observer: GroupObserver): GroupObserver;
   watching(machine: Machine): Machine;
+  /** The methods through which the replica must make its unlogged writes. */
+  readonly unlogged: Pick<StoreView, "replace" | "beforeFreeze">;
 }
 
 /** The checks of one run. */
@@ -67,10 +73,13 @@ export class ConsensusWatch {
     this.#hasRecovered ||= isOldCopy || started.isRecovery;
     for (const disk of this.#disks.get(id)?.values() ?? []) disk.clear();
     for (const { key, value } of entriesOf(store, GROUP_KEYS)) this.#put(id, { key, value });
+    if (!started.isDamaged()) this.#checkStates(started);
+    const unlogged = new UnloggedWatch(started.flushCount, (write) => this.#put(id, write));
     const voter = new VoterWatch(vote, report);
     const storing = new Map<Ticket, readonly StoreWrite[]>();
     let stepNow: Now = { monotonicMs: 0, wallMs: 0 };
     return {
+      unlogged: unlogged.watching(store),
       observing: (keyspace, observer) => ({
         onLeader: observer.onLeader.bind(observer),
         onCommit: observer.onCommit.bind(observer),
@@ -86,6 +95,7 @@ export class ConsensusWatch {
             group: this.#factsOf(`${keyspace} ${member.identity.name[0]} ${member.identity.generation}`),
             mayBeForked: () => this.#oldCopies.size > 1 || hasOperatorGoneBack(),
             isDamaged: started.isDamaged,
+            usesCommitRecord: "replace" in store,
             now: () => stepNow,
             report: inKeyspace(keyspace, report),
           }),
@@ -94,8 +104,11 @@ export class ConsensusWatch {
         step: (now, event) => {
           stepNow = now;
           voter.onEvent(event);
+          unlogged.poll();
           if (event.kind === "stored") {
-            if (event.result.kind === "applied") this.#onStored(started, storing.get(event.ticket)!);
+            if (event.result.kind === "applied") {
+              this.#onStored(started, storing.get(event.ticket)!, unlogged);
+            }
             storing.delete(event.ticket);
           }
           const effects = machine.step(now, event);
@@ -109,16 +122,26 @@ export class ConsensusWatch {
     };
   }
 
-  #onStored(started: StartedProcess, writes: readonly StoreWrite[]): void {
+  #checkStates({ id, config, store, report }: StartedProcess): void {
+    for (const [name, disk] of this.#disks.get(id) ?? []) {
+      const keyspace = keyspacesOf(config).get(name);
+      if (keyspace?.config.mode === "strong") {
+        checkStoredState(keyspace, store, disk, inKeyspace(name, report));
+      }
+    }
+  }
+
+  #onStored(started: StartedProcess, writes: readonly StoreWrite[], unlogged: UnloggedWatch): void {
     const { id, report } = started;
     const own = writes.filter(({ key }) => key[0] === "r");
     if (own.length === 0) return;
+    for (const { key } of own) unlogged.onLogged(key);
     for (const [keyspace, batch] of Map.groupBy(own, ({ key }) => keyspaceOf(key))) {
       const write = (): void => batch.forEach((each) => this.#put(id, each));
       const disk = this.#diskOf(id, keyspace);
-      const { appliedIndex } = disk;
+      const { restartIndex } = disk;
       disk.checkBatch(write, inKeyspace(keyspace, report));
-      if (disk.appliedIndex < appliedIndex) this.#checkGivenUp(started, keyspace, appliedIndex);
+      if (disk.restartIndex < restartIndex) this.#checkGivenUp(started, keyspace, restartIndex);
     }
   }
 
@@ -151,10 +174,6 @@ export class ConsensusWatch {
     }
     return this.#groups.get(group)!;
   }
-}
-
-function keyspaceOf(groupKey: ByteString): string {
-  return groupKey.slice(1, groupKey.indexOf("\0"));
 }
 
 function inKeyspace(keyspace: string, report: Report): Report {

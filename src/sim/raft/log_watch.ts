@@ -156,9 +156,10 @@ export class LogWatch {
     const { raft: { log, savedIndex }, member, disk, report } = this.#watched;
     // The first part of a snapshot deletes the stored log, and Raft learns of that only with the last part.
     if (member.applied.isIncomplete || member.isReplacing) return;
-    if (log.begin.index > disk.appliedIndex) {
-      report("an entry is compacted before its changes are on disk", `entry ${log.begin.index}`);
+    if (log.begin.index > member.applied.index) {
+      report("an entry is compacted before it is applied", `entry ${log.begin.index}`);
     }
+    // Check compacted entries too: the disk must keep them until it has the state that covers them.
     const oldest = disk.appliedIndex + 1;
     const isStored = (index: number): boolean => index > savedIndex || disk.has(index, log.termAt(index));
     let index = isStored(oldest) ? Math.max(oldest, Math.min(this.#savedIndex, savedIndex)) : oldest;

@@ -7,6 +7,7 @@ import { ElectionWatch } from "./election_watch.ts";
 import { LeaderWatch } from "./leader_watch.ts";
 import { LogWatch } from "./log_watch.ts";
 import { ReplayWatch } from "./replay_watch.ts";
+import { checkApplied, checkBegin } from "./stored_state.ts";
 import type { Received, Watched } from "./watched.ts";
 
 export class MemberWatch implements MemberObserver {
@@ -23,6 +24,7 @@ export class MemberWatch implements MemberObserver {
     this.#election = new ElectionWatch(watched);
     this.#log = new LogWatch(watched);
     this.#replay = new ReplayWatch(watched);
+    checkBegin(watched);
     this.#commit = watched.raft.commit;
   }
 
@@ -49,6 +51,7 @@ export class MemberWatch implements MemberObserver {
   }
 
   onApplied(index: number, outcome: CommandResult | undefined): void {
+    checkApplied(this.#watched, index);
     this.#replay.onApplied(index, outcome);
   }
 

@@ -6,7 +6,7 @@
 import { type ByteString, decodeText } from "../../base/bytes.ts";
 import type { AppliedRecord } from "../../messages/group.ts";
 import { decodeLogRecord } from "../../replica/strong/state/log_record.ts";
-import { decodeMember, type MemberRecord } from "../../replica/strong/state/raft_store.ts";
+import { type CommitRecord, decodeMember, type MemberRecord } from "../../replica/strong/state/raft_store.ts";
 import { indexOf } from "../../replica/strong/state/stored_log.ts";
 
 /** Reports a broken invariant. `detail` has the numbers. */
@@ -14,6 +14,8 @@ export type Report = (invariant: string, detail: string) => void;
 
 export class StoredGroup {
   member: MemberRecord | undefined;
+  applied: AppliedRecord | undefined;
+  committed: CommitRecord | undefined;
   /** The last entry whose changes are in the stored state; 0 while that state is incomplete. */
   appliedIndex = 0;
   /** The number of entries in each log record, by its first index. */
@@ -27,7 +29,13 @@ export class StoredGroup {
 
   /** Whether the disk has this entry, in the log or in the state. `term` is undefined for a compacted entry. */
   has(index: number, term: number | undefined): boolean {
-    return index <= this.appliedIndex || (term !== undefined && this.#entries.get(index)?.term === term);
+    const entry = this.#entries.get(index);
+    return index <= this.appliedIndex || (entry !== undefined && (term ?? entry.term) === entry.term);
+  }
+
+  /** The last entry that a restart would apply without hearing from a leader. */
+  get restartIndex(): number {
+    return this.applied?.isTorn ? 0 : Math.max(this.appliedIndex, this.committed?.index ?? 0);
   }
 
   /** Like `has`, for any time so far. A peer cannot know whether an entry has been replaced or lost since. */
@@ -40,7 +48,7 @@ export class StoredGroup {
 
   /** Forgets the content, which a new process then reads from its disk. */
   clear(): void {
-    this.member = undefined;
+    this.member = this.applied = this.committed = undefined;
     this.appliedIndex = 0;
     this.#counts.clear();
     this.#entries.clear();
@@ -50,8 +58,10 @@ export class StoredGroup {
   put(kind: string, key: ByteString, value: Uint8Array): void {
     if (kind === "l") this.#putRecord(indexOf(key), value);
     if (kind === "m") this.member = value.length === 0 ? undefined : decodeMember(value);
+    if (kind === "k") this.committed = value.length === 0 ? undefined : JSON.parse(decodeText(value));
     if (kind !== "a") return;
     const applied = value.length === 0 ? undefined : JSON.parse(decodeText(value)) as AppliedRecord;
+    this.applied = applied;
     this.appliedIndex = applied === undefined || applied.isTorn ? 0 : applied.index;
     this.#appliedIndexMax = Math.max(this.#appliedIndexMax, this.appliedIndex);
   }

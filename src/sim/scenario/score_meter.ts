@@ -5,6 +5,7 @@ import type { Message } from "../../messages/envelope.ts";
 import type { Command } from "../../messages/command.ts";
 import type { GroupMessage } from "../../messages/group.ts";
 import { StateMachine } from "../../replica/strong/state/state_machine.ts";
+import { Entries } from "../../storage/entries.ts";
 import type { SimRun } from "../sim_run.ts";
 import { SilentDials } from "./silent_dials.ts";
 
@@ -40,13 +41,6 @@ const GROUP_CAUSES: Readonly<Record<GroupMessage["body"]["kind"], Cause>> = {
   found: "other",
   free: "other",
   restored: "other",
-};
-
-/** An empty store for the state machines of the meter, which keep all their values in memory. */
-const NO_STORE: StoreView = {
-  get: () => undefined,
-  scan: () => ({ entries: [], more: false }),
-  snapshot: () => ({ ...NO_STORE, end: () => {} }),
 };
 
 /** Interval between two checks of the leader. */
@@ -113,7 +107,7 @@ export class ScoreMeter {
   onCommitted(keyspace: string, command: Command): void {
     const state = this.#states.getOrInsertComputed(
       keyspace,
-      () => new StateMachine(this.#keyspaces!.get(keyspace)!, NO_STORE),
+      () => new StateMachine(this.#keyspaces!.get(keyspace)!, newStore()),
     );
     const outcome = state.apply(command);
     if (command.op !== "write" || command.value === undefined || outcome.kind !== "written") return;
@@ -123,6 +117,11 @@ export class ScoreMeter {
     const name = `${keyspace} ${command.value}`;
     this.#written.set(name, (this.#written.get(name) ?? 0) + 1);
   }
+}
+
+/** An empty store in memory, for a state machine of the meter. */
+function newStore(): StoreView {
+  return new Entries({ merge: (_key, _held, incoming) => incoming, memoryBytes: 0 });
 }
 
 function causeOf(message: Message): Cause {

@@ -26,6 +26,8 @@ type OnStored = (writes: readonly StoreWrite[], changes: readonly StoreChange[])
 /** A store whose synced entries can be read. */
 type StoredStore = Store & { readonly reader: StoreView };
 
+type Unlogged = Pick<StoreView, "replace" | "beforeFreeze">;
+
 /** A store that wraps the real engine. */
 export class SimStore implements Store {
   readonly #store: StoredStore;
@@ -37,7 +39,8 @@ export class SimStore implements Store {
   readonly #onStored: OnStored | undefined;
   /** Must be told of every write, also of one that bypasses the WAL. */
   readonly #model: StoreModel | undefined;
-  #hasApplies = false;
+  readonly #unlogged: Unlogged;
+  #hasWork = false;
   /** Keys that are being removed. */
   readonly #collecting = new Set<ByteString>();
   /**
@@ -49,6 +52,8 @@ export class SimStore implements Store {
 
   constructor(options: {
     readonly store: StoredStore;
+    /** Observes the unlogged writes, and passes them on to `store`. */
+    readonly unlogged?: Unlogged | undefined;
     readonly queue: EventQueue;
     readonly isAlive: () => boolean;
     /** The versions that the store returned to earlier processes with the same data directory. */
@@ -62,6 +67,7 @@ export class SimStore implements Store {
     this.#model = options.model;
     this.#onStored = options.onStored;
     this.#store = options.store;
+    this.#unlogged = options.unlogged ?? options.store.reader;
     this.#queue = options.queue;
     this.#isAlive = options.isAlive;
     this.#shown = options.shown;
@@ -88,11 +94,29 @@ export class SimStore implements Store {
         const snapshot = reader.snapshot();
         return this.#model?.watching(snapshot) ?? snapshot;
       },
+      replace: (key, value) => {
+        const old = this.#unlogged.replace(key, value);
+        this.#model?.onRead(key, old);
+        this.#model?.onReplaced(key, value);
+        return old;
+      },
+      beforeFreeze: (owner, complete) => {
+        this.#hasWork = true;
+        this.#unlogged.beforeFreeze(owner, complete);
+      },
+      ensureFlushed: (owner) => {
+        const isFlushed = reader.ensureFlushed(owner);
+        this.#hasWork ||= !isFlushed;
+        return isFlushed;
+      },
+      get isBackedUp(): boolean {
+        return reader.isBackedUp;
+      },
     };
   }
 
   apply(writes: readonly StoreWrite[], done: (result: StoreResult) => void): void {
-    this.#hasApplies = true;
+    this.#hasWork = true;
     const removals = writes.filter(({ key, value }) => key[0] === "d" && (isCollect(value) || isDrop(value)));
     for (const { key } of removals) this.#onCollect(key);
     this.#model?.onQueued(writes);
@@ -113,13 +137,14 @@ export class SimStore implements Store {
   }
 
   flush(): void {
-    if (!this.#hasApplies) return;
-    this.#hasApplies = false;
+    if (!this.#hasWork) return;
+    this.#hasWork = false;
     this.#queue.needsSettling = true;
     this.#store.flush();
   }
 
   compact(done: (result: CompactResult) => void): void {
+    this.#queue.needsSettling = true;
     this.#store.compact((result) => {
       if (this.#isAlive()) done(result);
     });

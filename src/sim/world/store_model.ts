@@ -80,6 +80,7 @@ export class StoreModel implements ExpectedEntries {
       const change = result.changes[index]!;
       this.#expect("a write is merged with the last value of its key", key, change.old);
       this.#set(key, change.new);
+      this.#unlogged.delete(key);
     }
   }
 

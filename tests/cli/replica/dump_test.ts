@@ -100,6 +100,21 @@ Deno.test("dump shows every kind of entry with its key and value decoded", async
   ]);
 });
 
+Deno.test("dump shows the values that only the Raft log has after a crash, as far as they are committed", async () => {
+  const json = (value: object): Uint8Array => encodeText(JSON.stringify(value));
+  const entries = ["old", "committed", "open"].map((value) => (
+    { term: 1, command: { op: "write", key: "acc", value, stamp: STAMP } } as const
+  ));
+  await using directory = await StoredDirectory.write([[
+    FIRST[0]!,
+    { key: groupKey("ledger", "m"), value: json({ group: "r1.aa", term: 1 }) },
+    { key: groupKey("ledger", "k"), value: json({ group: "r1.aa", term: 1, index: 2 }) },
+    { key: groupKey("ledger", "l\0\0\0\0\0\x01"), value: encodeLogRecord({ previousTerm: 0, entries }) },
+  ]], MERGE);
+  const { stdout } = await directory.run("dump", "--keyspace", "ledger");
+  assertMatch(timeless(stdout)[0]!, /^value +ledger acc {2}"committed"/);
+});
+
 Deno.test("dump continues after an entry that it cannot decode", async () => {
   const later = { key: dataKey("main", "\x01" as ByteString), value: new Uint8Array([9, 1, 2]) };
   await using directory = await StoredDirectory.write([[later, ...FIRST]], MERGE);

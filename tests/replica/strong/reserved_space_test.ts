@@ -16,6 +16,6 @@ Deno.test("Entries that a new leader has replaced take no space, also if earlier
   reserved.onLogged(1, Array.from({ length: 10 }, () => PUT));
   reserved.onLogged(3, [{ term: 2 }]);
   assert(disk.reservedBytes >= 2000, "the entries that stay still need their space");
-  reserved.onStoring(3);
+  reserved.onApplied(3);
   assertEquals(disk.reservedBytes, 0);
 });

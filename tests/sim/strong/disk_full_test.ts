@@ -1,13 +1,14 @@
 /** Tests of full disks under strong keyspaces, on whole replicas. @module */
 import { assert, assertEquals, assertMatch, assertNotEquals } from "@std/assert";
+import type { GroupStatus } from "../../../src/protocol/status.ts";
 import { heapBytes, ownText } from "../../harness/heap.ts";
-import type { StageOptions } from "../../harness/replica_stage.ts";
+import type { ReplicaStage, StageOptions } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 
 const BIG = "x".repeat(2000);
 const TIMEOUT_MS = 2000;
 
-/** With such a small segment, the state is stored after every few values. */
+/** With such a small segment, an answer has room for few values. */
 const SMALL_SEGMENT = { value_bytes_max: 8192, segment_bytes: 65_536 };
 
 /** Three replicas with r1 as leader. */
@@ -22,6 +23,12 @@ function leaderOf(cluster: StagedCluster): string[] {
   return [...cluster.stages].filter(([, stage]) => stage.status().groups?.[0]?.role === "leader").map((
     [id],
   ) => id);
+}
+
+/** Fills a disk so that no memtable can be flushed. The store then takes neither logged nor unlogged writes. */
+function stall({ disk }: ReplicaStage): void {
+  disk.roomBytes = 0;
+  disk.reader.isBackedUp = true;
 }
 
 function put(cluster: StagedCluster, id: string, key: string, passMs: number, value = BIG): string {
@@ -49,17 +56,32 @@ Deno.test("H20: a leader whose disk is full hands over, and its pending requests
   assertEquals(page.value.page.entries.length, 6);
 });
 
-Deno.test("H20: a leader whose disk has room for log entries but not for the state hands over", () => {
+Deno.test("A member applies entries that its disk refuses, but applies no entry of a term that it has not stored", () => {
+  const cluster = ledCluster();
+  const full = cluster.stage("r1");
+  const groupOf = (id: string): GroupStatus => cluster.stage(id).status().groups![0]!;
+  full.disk.roomBytes = 0;
+  assertMatch(put(cluster, "r1", "a", TIMEOUT_MS - 100), /^written/);
+  assertNotEquals(leaderOf(cluster), ["r1"]);
+  assertEquals(groupOf("r1").applied, groupOf("r2").applied - 1, "all but the first entry of the new leader");
+  full.disk.roomBytes = 1000;
+  cluster.tick(1000);
+  assertEquals(groupOf("r1").applied, groupOf("r2").applied);
+});
+
+Deno.test("H20: a leader whose disk has the log entries but no room for the state hands over", () => {
   const cluster = ledCluster(SMALL_SEGMENT);
-  // One value fits into a write, and two do not.
-  cluster.stage("r1").disk.roomBytes = 11_000;
+  const stage = cluster.stage("r1");
   const write = (key: string): string => {
     const asked = cluster.stage("r2").request({ op: "put", key, value: "x".repeat(7000) });
     cluster.tick(100);
     return cluster.stage("r2").outcome(asked);
   };
-  for (let i = 0; i < 10; i++) write(`k${i}`);
-  cluster.tick(5000);
+  for (let i = 0; i < 2; i++) write(`k${i}`);
+  stage.disk.reader.isBackedUp = true;
+  write("k9");
+  stall(stage);
+  cluster.tick(6000);
   assertNotEquals(leaderOf(cluster), ["r1"]);
   assertMatch(write("later"), /^written/);
   const asked = cluster.stage("r1").get("k9", "LINEARIZABLE");
@@ -70,9 +92,9 @@ Deno.test("H20: a leader whose disk has room for log entries but not for the sta
 Deno.test("H12, H20: a replica whose disk has no room for the state forwards reads of entries that it lacks", () => {
   const cluster = ledCluster(SMALL_SEGMENT);
   const [leader, full] = [cluster.stage("r1"), cluster.stage("r3")];
-  full.disk.roomBytes = 11_000;
   let session = "";
   for (let i = 0; i < 10; i++) {
+    if (i === 3) stall(full);
     const asked = leader.request({ op: "put", key: `k${i}`, value: "x".repeat(7000), session });
     cluster.tick(100);
     const reply = leader.reply(asked);
@@ -97,7 +119,7 @@ Deno.test("H12, H20: a replica whose disk has no room for the state forwards rea
 });
 
 Deno.test("H20: a watch through a replica with a full disk says that changes may be missing, and gets them later", () => {
-  for (const [roomBytes, length] of [[100, 900], [11_000, 7000]] as const) {
+  for (const [roomBytes, length] of [[100, 900], [0, 7000]] as const) {
     const cluster = ledCluster(SMALL_SEGMENT);
     const full = cluster.stage("r3");
     const changes: unknown[] = [];
@@ -113,12 +135,14 @@ Deno.test("H20: a watch through a replica with a full disk says that changes may
     };
     assert(!watch());
     full.disk.roomBytes = roomBytes;
+    if (roomBytes === 0) stall(full);
     for (let i = 0; i < 10; i++) put(cluster, "r1", `k${i}`, 100, "x".repeat(length));
     cluster.tick(1000);
     // An answer may have room for only one value.
     for (let i = 0; i < 10; i++) watch();
     assert(watch() && changes.length < 10, `${changes.length} changes with room for ${roomBytes} bytes`);
     full.disk.roomBytes = Infinity;
+    full.disk.reader.isBackedUp = false;
     cluster.tick(3000);
     for (let i = 0; i < 10; i++) watch();
     assert(!watch());
@@ -207,7 +231,7 @@ for (
   Deno.test(`H20: a ${op} that waits for an entry takes no memory after its deadline, while no disk has room to apply it`, () => {
     const cluster = ledCluster({ ...SMALL_SEGMENT, request_timeout_ms: TIMEOUT_MS });
     const stage = cluster.stage("r1");
-    for (const { disk } of cluster.stages.values()) disk.roomBytes = 11_000;
+    for (const { disk } of cluster.stages.values()) disk.reader.isBackedUp = true;
     for (let i = 0; i < 10; i++) {
       stage.put(`k${i}`, "x".repeat(7000), "LINEARIZABLE");
       cluster.tick(100);

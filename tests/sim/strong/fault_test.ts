@@ -306,7 +306,7 @@ Deno.test("H17: a member that starts again while it stores a part of a snapshot 
 });
 
 Deno.test("H17: a leader that dies while it sends a snapshot is replaced with the vote of the receiver, which gets another one", () => {
-  for (const lastPart of [0, 1, 4]) {
+  for (const lastPart of [0, 1, 3]) {
     const cluster = ledCluster(SHORT_LOG);
     cluster.isCarried = ({ from, to }) => from !== "r3" && to !== "r3";
     for (let i = 0; i < 300; i++) ask(cluster, "r1", write(`k${i % 10}`, `${i}`.padEnd(500, "x")));

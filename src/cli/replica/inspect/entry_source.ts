@@ -1,5 +1,8 @@
 /** Reads the entries of a stopped replica in the order of their keys. @module */
 import { type ByteString, decodeText } from "../../../base/bytes.ts";
+import { parseKeyspace } from "../../../config/keyspace.ts";
+import { Table } from "../../../config/table.ts";
+import { Keyspace } from "../../../placement/keyspace.ts";
 import {
   dataRange,
   FEED_LOG_RANGE,
@@ -7,8 +10,9 @@ import {
   HINT_RANGE,
   KEYS_KEY,
 } from "../../../placement/store_keys.ts";
-import type { KeyRange } from "../../../ports.ts";
+import type { KeyRange, StoreView } from "../../../ports.ts";
 import { mergeOf } from "../../../replica/merge.ts";
+import { applyCommitted } from "../../../replica/strong/state/applied_state.ts";
 import { CorruptionError } from "../../../storage/corruption.ts";
 import { type Cursor, skipDeleted } from "../../../storage/cursor.ts";
 import { openTable, readStore } from "../../../storage/recovery/inspection.ts";
@@ -78,12 +82,32 @@ export async function* readEntries(
     ? [EVERYTHING]
     : [dataRange(keyspace), HINT_RANGE, FEED_LOG_RANGE, groupRange(keyspace, "")];
   try {
+    for (const each of strongKeyspacesIn(kinds)) applyLog(store, each);
     for (const range of ranges) {
       yield* viewsOf(new CurrentCursor(store.from(range.begin)), range, { kinds, keyspace, nowMs });
     }
   } finally {
     for (const each of store.levels.all) each.close();
   }
+}
+
+/** Adds the newest writes of a strong keyspace, which after a crash are only in its Raft log. */
+function applyLog(store: StoreView, keyspace: Keyspace): void {
+  try {
+    applyCommitted(store, keyspace);
+  } catch (cause) {
+    // Go on after a record that this version cannot decode. The listing shows that record as unknown.
+    if (cause instanceof CorruptionError) throw cause;
+  }
+}
+
+/** The strong keyspaces, with default settings apart from the type of their keys. */
+function strongKeyspacesIn(kinds: Kinds): Keyspace[] {
+  return Object.entries(kinds).flatMap(([name, kind]) => {
+    const [mode, keys] = kind.split(" ");
+    if (mode !== "strong") return [];
+    return new Keyspace(parseKeyspace(name, new Table({ mode, keys }, name, []), 1), [{ id: "r1" }]);
+  });
 }
 
 /** A cursor that skips removed keys. */

@@ -1,5 +1,5 @@
 /**
- * The log entries that groups keep after their changes are stored, so that a member that lags needs no snapshot.
+ * The log entries that groups keep after applying them, so that a member that lags needs no snapshot.
  *
  * Each group has a limit of its own (`KeptLog`). The entries take memory and disk space, so all groups of a
  * replica also share one budget (`LogBudget`). The budget takes entries away only when it is used up, because
@@ -102,8 +102,7 @@ export interface LogOwner {
 }
 
 /**
- * A *span*: consecutive entries that are kept or dropped together, usually those whose changes were stored
- * together.
+ * A *span*: consecutive entries that are kept or dropped together, usually those of one second.
  */
 interface StoredRun {
   readonly last: number;
@@ -115,7 +114,7 @@ export class KeptLog {
   readonly #budget: LogBudget;
   readonly #owner: LogOwner;
   /**
-   * The span of entries that was dropped last. Undefined until the member has stored changes, or the shared budget
+   * The span of entries that was dropped last. Undefined until the member has added a span, or the shared budget
    * has made it drop entries.
    */
   #dropped: StoredRun | undefined;
@@ -135,7 +134,7 @@ export class KeptLog {
 
   /**
    * Starts over with the entries after `begin`: the `spans` that were read at startup, or none after a
-   * snapshot. All of them are kept until the member next stores changes, or the budget needs their space.
+   * snapshot. All of them are kept until the member adds a span, or the budget needs their space.
    */
   recover(begin: number, spans: readonly StoredRun[] = []): void {
     this.clear();
@@ -143,7 +142,7 @@ export class KeptLog {
     for (const span of spans) this.#push(span);
   }
 
-  /** Adds entries whose changes are on disk now, and drops what exceeds the limit of this group. */
+  /** Adds applied entries, and drops what exceeds the limit of this group. */
   add(span: StoredRun, appliedIndex: number): void {
     if (this.#begin > 0) this.#dropped ??= { last: this.#begin, bytes: 0 };
     if (this.#dropped === undefined) {
@@ -197,7 +196,7 @@ export class KeptLog {
 
   /**
    * Drops the oldest spans (runs of consecutive entries) until the log is within this group's limit. The newest
-   * entries, whose changes are not stored yet, are in no span. To allow for their size, the span that was dropped last
+   * entries are in no span yet. To allow for their size, the span that was dropped last
    * still counts towards the limit.
    */
   #dropExcess(appliedIndex: number): void {

@@ -6,7 +6,6 @@
  * a clock (HAZARD H19).
  * @module
  */
-import { BYTES_PER_UNIT_MAX } from "../../../base/bytes.ts";
 import { assert } from "../../../base/assert.ts";
 import { mark } from "../../../base/mark.ts";
 import { PassingMap } from "../../../base/passing_map.ts";
@@ -14,21 +13,11 @@ import { ONCE_CLIENTS_MAX, ONCE_OUTCOMES_MAX, ONCE_RESULTS_CHARS_MAX } from "../
 import type { Once } from "../../../protocol/request.ts";
 import type { CommandResult } from "../../../messages/command.ts";
 import type { ClientRecord, OutcomeRecord } from "../../../messages/group.ts";
-import { JSON_BYTES_PER_UNIT_MAX } from "./log_record.ts";
 import { hashNumber, hashText, StateHash } from "./state_hash.ts";
-import { hashOfTransaction, RESULT_BYTES, resultChars } from "./transaction.ts";
+import { hashOfTransaction, resultChars } from "./transaction.ts";
 
 /**
- * The maximum stored bytes for each UTF-16 code unit of a client's name. The name is stored four times: in
- * the key and the JSON of the client's record, and in the key and the JSON of an outcome.
- */
-const NAME_BYTES_PER_UNIT_MAX = 2 * (BYTES_PER_UNIT_MAX + JSON_BYTES_PER_UNIT_MAX);
-
-/** An upper bound for the stored size of a client's record, with the longest name. */
-const CLIENT_BYTES_MAX = 768;
-
-/**
- * Results longer than this are dropped from memory once they are on disk. A client that has exited never
+ * Results longer than this are dropped from memory once they are in the store. A client that has exited never
  * acknowledges its last result, which would otherwise keep taking memory.
  */
 const KEPT_RESULT_CHARS_MAX = 1024;
@@ -84,11 +73,6 @@ export class OnceClients {
   /** The names of the clients that were changed or forgotten since the last call of `takeChanges`. */
   #changed = new Set<string>();
   #needless: OutcomeKey[] = [];
-  /**
-   * The outcomes that `takeChanges` has last returned. They stay in memory, because the disk may still refuse
-   * them.
-   */
-  #storing: KeptOutcome[] = [];
   readonly #hash: StateHash;
   readonly #read: ReadOutcome;
 
@@ -141,16 +125,6 @@ export class OnceClients {
   }
 
   /**
-   * An upper bound for the bytes that the next command of `client` adds to the stored changes. It covers the
-   * client's name, its results, and the records of other clients whose results are dropped to make room.
-   */
-  changeBytesMax(client: string, resultBytes: number): number {
-    const excess = Math.max(0, this.#resultChars + resultBytes - ONCE_RESULTS_CHARS_MAX);
-    const losers = Math.min(this.#clients.size, Math.ceil(excess / RESULT_BYTES));
-    return NAME_BYTES_PER_UNIT_MAX * client.length + resultBytes + CLIENT_BYTES_MAX * losers;
-  }
-
-  /**
    * Adds a record from the disk or a snapshot. Requires: a client's record is loaded before its outcomes, and
    * the outcomes are on disk before the next command is applied.
    */
@@ -191,7 +165,7 @@ export class OnceClients {
     return records;
   }
 
-  /** Returns the changes since the last call. */
+  /** Returns the changes since the last call. Requires: the caller writes them to the store at once. */
   takeChanges(): ClientChanges {
     const clients = new Map<string, ClientRecord | undefined>();
     const outcomes: OutcomeRecord[] = [];
@@ -203,8 +177,8 @@ export class OnceClients {
         const kept = known.outcomes.get(sequence);
         if (kept === undefined) continue;
         kept.isStored = true;
-        this.#storing.push(kept);
         outcomes.push({ client, sequence, since: known.since, outcome: kept.outcome! });
+        releaseIfLarge(kept);
       }
       known.added = [];
     }
@@ -216,12 +190,6 @@ export class OnceClients {
     this.#changed = new Set();
     this.#needless = [];
     return { clients, outcomes, needless };
-  }
-
-  /** Drops large outcomes from memory, now that the changes that `takeChanges` last returned are on disk. */
-  onStored(): void {
-    for (const kept of this.#storing) releaseIfLarge(kept);
-    this.#storing = [];
   }
 
   #hear(known: KnownClient): void {

@@ -3,7 +3,6 @@
  * state, so all replicas compute the same result.
  * @module
  */
-import { unreachable } from "../../../base/assert.ts";
 import { utf8Length } from "../../../base/bytes.ts";
 import type { Condition, Operation, WireKey } from "../../../protocol/request.ts";
 import type { Origin } from "../../../versions/version.ts";
@@ -15,11 +14,10 @@ import type {
   TransactionCommand,
   TransactionOutcome,
 } from "../../../messages/command.ts";
-import { JSON_BYTES_PER_UNIT_MAX } from "./log_record.ts";
 import { hashNumber, hashText } from "./state_hash.ts";
 
 /** The assumed size of a result without its value. */
-export const RESULT_BYTES = 96;
+const RESULT_BYTES = 96;
 
 /** A decimal integer in canonical form: no plus sign and no leading zeros. */
 const INTEGER = /^(0|-?[1-9]\d{0,18})$/;
@@ -69,47 +67,6 @@ export function evaluate(command: TransactionCommand, origin: Origin, get: Get):
   }
   const version = writes.size === 0 ? {} : { stamp, origin };
   return { outcome: { kind: "transacted", succeeded, ...version, results }, writes };
-}
-
-/** An upper bound for the stored size of the transaction's results if the transaction is applied now. */
-export function resultBytesMax(transaction: TransactionCommand, get: Get): number {
-  if (transaction.once === undefined) return 0;
-  const operations = [...transaction.then, ...transaction.else];
-  // A get may also return the value of an earlier put.
-  const writtenMax = Math.max(0, ...operations.map(writtenChars));
-  let bytes = 0;
-  for (const operation of operations) {
-    bytes += RESULT_BYTES + JSON_BYTES_PER_UNIT_MAX * resultCharsMax(operation, writtenMax, get);
-  }
-  return Math.min(transaction.room, bytes);
-}
-
-/** The length of the value that an operation writes. The few digits of a counter are not counted. */
-function writtenChars(operation: Operation): number {
-  switch (operation.op) {
-    case "put":
-      return operation.value.length;
-    case "get":
-    case "delete":
-    case "increment":
-      return 0;
-    default:
-      return unreachable(operation);
-  }
-}
-
-/** The maximum length of the value in an operation's result. The few digits of a counter are not counted. */
-function resultCharsMax(operation: Operation, writtenMax: number, get: Get): number {
-  switch (operation.op) {
-    case "get":
-      return Math.max(writtenMax, get(operation.key)?.value.length ?? 0);
-    case "put":
-    case "delete":
-    case "increment":
-      return 0;
-    default:
-      return unreachable(operation);
-  }
 }
 
 function obstructed(obstacle: Obstacle, key: WireKey): Evaluation {

@@ -192,7 +192,6 @@ Deno.test("Large results of transactions are removed from the least recently act
   transact("a", 1, large);
   transact("b", 0, large);
   transact("b", 1, large);
-  clients.takeChanges();
   transact("c", 0, large);
   assertEquals(transact("a", 1, "again"), EXPIRED);
   assertEquals([transact("b", 0, "again"), transact("c", 0, "again")], [outcome(large), outcome(large)]);
@@ -264,9 +263,8 @@ Deno.test("H19: a large result leaves the memory once it is stored, and is never
   clients.register("a");
   clients.look(once);
   clients.remember(once, outcome);
+  assertEquals(clients.look(once), outcome);
   const [record] = clients.takeChanges().outcomes;
-  assertEquals(clients.look(once), outcome, "the write may still fail");
-  clients.onStored();
   assertThrows(() => clients.look(once), Error, "missing");
   stored = { ...record!, since: record!.since + 1 };
   assertThrows(() => clients.look(once), Error, "missing");

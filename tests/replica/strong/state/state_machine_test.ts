@@ -2,7 +2,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { type ByteString, encodeText } from "../../../../src/base/bytes.ts";
 import { Random } from "../../../../src/base/random.ts";
-import type { EntryPage } from "../../../../src/ports.ts";
 import type { WireKey } from "../../../../src/protocol/request.ts";
 import type {
   Command,
@@ -14,6 +13,7 @@ import { readPage, type StoredEntry } from "../../../../src/replica/core/pages.t
 import { NOTHING_APPLIED } from "../../../../src/messages/group.ts";
 import { type FrozenState, StateMachine } from "../../../../src/replica/strong/state/state_machine.ts";
 import { outcomeKey } from "../../../../src/replica/strong/state/stored_outcomes.ts";
+import { StateValues } from "../../../../src/replica/strong/state/values.ts";
 import { HistoryMemory, WatchHistory } from "../../../../src/replica/watch/history.ts";
 import { encodeRecord } from "../../../../src/versions/record.ts";
 import { StageDisk } from "../../../harness/stage_disk.ts";
@@ -86,12 +86,10 @@ Deno.test("H19: a conflict is the final outcome of a write, even if its conditio
 Deno.test("An expire entry removes only the values that have expired by its time", () => {
   const state = stateOf("r1.e1");
   state.apply(write(1, "lasting", "a"));
-  assert(!state.hasExpiring);
   for (const [key, expires] of Object.entries({ earlier: 99, due: 100, later: 101 })) {
     const outcome = state.apply({ ...write(2, key, "a"), expires });
     assertEquals(outcome, { kind: "written", stamp: 2, origin: "r1.e1", isNew: true, expires });
   }
-  assert(state.hasExpiring);
   state.apply({ op: "expire", keys: ["missing", "lasting", "earlier", "due", "later"], until: 100 });
   assertEquals([...valuesOf(state).keys()], ["lasting", "later"]);
 });
@@ -117,28 +115,13 @@ Deno.test("Watches get each put, delete and expiry, but no command that changes 
   }
 });
 
-Deno.test("The space for a command covers its client's name, its stored results and the values that expire", () => {
-  const state = stateOf("r1.e1");
-  state.apply({ ...write(1, "k", "x".repeat(10_000)), expires: 100 });
-  const client = "c".repeat(50);
-  const once = { client, sequence: 0, acked_below: 0 };
-  assertEquals(state.resultBytesMax(undefined), 0);
-  assertEquals(state.resultBytesMax(READ), 0, "results are stored only for a registered client");
-  assert(state.resultBytesMax({ ...READ, once }) > 10_000);
-  assert(state.resultBytesMax({ op: "register", client }) > client.length);
-  assert(state.resultBytesMax({ ...write(2, "k", "a"), once }) > client.length);
-  assertEquals(state.resultBytesMax({ op: "expire", keys: ["k", "missing"], until: 100 }), 20_000);
-});
-
-Deno.test("H19: stored values and large results leave the memory, and a view reads the results from the disk", () => {
+Deno.test("H19: stored large results leave the memory, and a view reads the results from the disk", () => {
   const { state, disk } = new StrongState();
   state.apply({ op: "register", client: "c" });
   state.apply(write(1, "k", "x".repeat(10_000)));
   const outcome = state.apply({ ...READ, once: { client: "c", sequence: 0, acked_below: 0 } });
-  const record = state.takeChanges().outcomes[0]!;
+  const record = state.takeClientChanges().outcomes[0]!;
   disk.entries.set(outcomeKey("main", record), encodeText(JSON.stringify(record)));
-  state.onStored();
-  assertEquals(state.takeChanges().values.size, 0);
   const { clients, values } = state.freeze();
   const found = clients.find((each) => "outcome" in each)!.outcome;
   assertEquals(JSON.stringify(found), JSON.stringify(outcome));
@@ -146,14 +129,20 @@ Deno.test("H19: stored values and large results leave the memory, and a view rea
   values.end();
 });
 
-Deno.test("A deleted key leaves a tombstone only if the store may have its value", () => {
-  const { state } = new StrongState();
-  state.apply(write(1, "stored", "x"));
-  state.takeChanges();
-  for (const key of ["stored", "brief"]) {
-    for (const value of [undefined, "y", undefined]) state.apply(write(2, key, value));
+Deno.test("A write that bypasses the cache adds nothing to it, but updates a key that is cached", () => {
+  const [plain, bypassing] = [0, 1].map(() => new StateValues(STRONG_KEYSPACE, new StageDisk().reader));
+  const cached = bypassing!.find("cached")!;
+  bypassing!.get(cached);
+  const { cacheBytes } = bypassing!;
+  for (const [stamp, value] of ["a", "b", undefined, "c"].entries()) {
+    for (const key of ["cached", "other"]) {
+      const next = value === undefined ? undefined : { value, stamp, origin: "r1.e1", hash: undefined };
+      assertEquals(bypassing!.putUncached(key, next)!.old?.value, plain!.put(plain!.find(key)!, next)?.value);
+    }
+    assertEquals(bypassing!.get(cached)?.value, value);
+    assertEquals(bypassing!.totals!.record, plain!.totals!.record);
+    if (value === undefined) assertEquals(bypassing!.cacheBytes, cacheBytes);
   }
-  assertEquals([...state.takeChanges().values.values()], [null]);
 });
 
 function drawCommand(random: Random, state: StateMachine, stamp: number): Command {
@@ -215,7 +204,7 @@ function hashOf(values: ReadonlyMap<WireKey, StoredValue>): number {
 }
 
 /**
- * Applies commands, while changes are stored, views are read, and after a restart the stored values are
+ * Applies commands, while views are read, and after a restart the stored values are
  * checked.
  */
 function checkState(seed: number): void {
@@ -232,18 +221,6 @@ function checkState(seed: number): void {
     reading.view.values.end();
     readings.delete(reading);
   };
-  /** The next moment of a store: first the disk has the changes, then the state machine learns this. */
-  let nextMoment: (() => void) | undefined;
-  const beginStore = (): void => {
-    const write = stage.beginStore();
-    nextMoment = () => {
-      write();
-      nextMoment = () => {
-        state.onStored();
-        nextMoment = undefined;
-      };
-    };
-  };
   for (let stamp = 1; stamp <= 400; stamp++) {
     const command = drawCommand(random, state, stamp);
     const outcome = state.apply(command);
@@ -252,7 +229,6 @@ function checkState(seed: number): void {
       if (value === undefined) expected.delete(key);
       else expected.set(key, { value, stamp, origin: "r1.e1" });
     }
-    if (random.chance(200)) (nextMoment ??= beginStore)();
     if (random.chance(50)) {
       readings.add({ view: state.freeze(), expected: new Map(expected), hash: state.hash, read: new Map() });
     }
@@ -263,8 +239,6 @@ function checkState(seed: number): void {
     if (random.chance(20)) {
       // A restart, sometimes in the directory of a version that did not store the hash.
       for (const reading of [...readings]) finish(reading);
-      while (nextMoment !== undefined) nextMoment();
-      stage.store();
       const { valuesRecord: values } = state;
       stage = new StrongState("r1.e1", stage.disk);
       ({ state } = stage);
@@ -282,36 +256,14 @@ function checkState(seed: number): void {
   for (const reading of [...readings]) finish(reading);
   assertEquals([...valuesOf(state)], [...expected].sort(), about);
 }
-Deno.test("A state has the values of all commands, whether they are stored or not, and so have its views and pages", () => {
+Deno.test("A state has the values of all commands, and so have its views and pages", () => {
   for (let seed = 1; seed <= 100; seed++) checkState(seed);
-});
-
-Deno.test("The first key after many deleted ones is found in few steps, before the deletes are on disk", () => {
-  const stored = new StrongState();
-  const keys = Array.from({ length: 1000 }, (_, i) => `k${1000 + i}`);
-  for (const [i, key] of keys.entries()) stored.state.apply(write(i + 1, key, "x"));
-  stored.store();
-  const { reader } = stored.disk;
-  let scanCount = 0;
-  const state = new StateMachine(STRONG_KEYSPACE, {
-    ...reader,
-    scan(range): EntryPage {
-      scanCount++;
-      return reader.scan(range);
-    },
-  });
-  for (const [i, key] of keys.slice(0, -1).entries()) state.apply(write(2000 + i, key));
-  const range = { prefix: "" as ByteString, after: undefined, limit: 1, isKeysOnly: false };
-  const { entries, more } = readPage(state, STRONG_KEYSPACE, range, { countMax: 1, bytesMax: 1000_000 });
-  assertEquals([entries.map(({ key }) => key), more], [["k1999"], false]);
-  assert(scanCount <= 10, `${scanCount} steps`);
 });
 
 Deno.test("H29: a start finds a value that was changed or lost on the disk, and corrects the hash", () => {
   for (const isLost of [true, false]) {
     const stage = new StrongState();
     for (let stamp = 1; stamp <= 10; stamp++) stage.state.apply(write(stamp, `k${stamp}`, "a"));
-    stage.store();
     const { valuesRecord: values } = stage.state;
     const [key] = stage.disk.keys("dmain\0k5") as ByteString[];
     if (isLost) stage.disk.entries.delete(key!);

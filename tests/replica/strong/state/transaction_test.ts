@@ -4,7 +4,6 @@ import { Random } from "../../../../src/base/random.ts";
 import type { Condition, Operation, Transaction } from "../../../../src/protocol/request.ts";
 import type { CommandResult, TransactionCommand } from "../../../../src/messages/command.ts";
 import type { StateMachine } from "../../../../src/replica/strong/state/state_machine.ts";
-import { resultBytesMax } from "../../../../src/replica/strong/state/transaction.ts";
 import { StrongState, valuesOf } from "../../../harness/strong_state.ts";
 
 const ORIGIN = "r1.e1";
@@ -188,14 +187,12 @@ function drawTransaction(random: Random, state: StateMachine): Transaction {
   return { if: conditions, then: operations(), else: operations() };
 }
 
-Deno.test("Transactions equal those on a map, and their results are never larger than estimated", () => {
+Deno.test("Transactions equal those on a map", () => {
   const random = new Random(7);
   const { state } = new StrongState();
   const values = new Map<string, string>();
   for (let stamp = 1; stamp <= 500; stamp++) {
     const transaction = drawTransaction(random, state);
-    const once = { client: "c", sequence: stamp, acked_below: stamp };
-    const bytesMax = resultBytesMax({ ...command(stamp, transaction), once }, (key) => state.get(key));
     const outcome: CommandResult = state.apply(command(stamp, transaction));
     assert(outcome.kind === "transacted");
     assertEquals(outcome.results.map(({ value = "" }) => value), applyToMap(values, transaction));
@@ -203,6 +200,5 @@ Deno.test("Transactions equal those on a map, and their results are never larger
       ["a", "b", "c", "d"].map((key) => state.get(key)?.value),
       ["a", "b", "c", "d"].map((key) => values.get(key)),
     );
-    assert(JSON.stringify(outcome.results).length <= bytesMax + 2);
   }
 });
