@@ -1,12 +1,12 @@
 /** Counters that expire. @module */
-import type { Transaction, WireKey } from "../protocol/request.ts";
+import type { KeyOperation, Transaction, WireKey } from "../protocol/request.ts";
 
 /**
  * A transaction that increments a counter, and gives the counter a time to live if it is new. The last result of the
  * transaction is the sum. A plain increment with a new field would not do, because older replicas would ignore the
  * field.
  */
-export function expiringIncrement(key: WireKey, by: number, ttl_ms: number): Transaction {
+export function expiringIncrement(key: WireKey, by: number, ttl_ms: number): Transaction<KeyOperation> {
   return {
     if: [{ key, absent: true }],
     then: [{ op: "put", key, value: String(by), ttl_ms }, { op: "get", key }],

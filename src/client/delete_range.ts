@@ -11,6 +11,7 @@ import { type Failure, isDefinite } from "../protocol/failure.ts";
 import { show, wrongField } from "../protocol/fields.ts";
 import { type Level, requiredCount } from "../protocol/level.ts";
 import { TRANSACTION_PARTS_MAX } from "../protocol/limits.ts";
+import { boundOutsidePrefix } from "../protocol/range_bounds.ts";
 import type { Receipt } from "../protocol/reply.ts";
 import type { WireKey } from "../protocol/request.ts";
 import { encodeSession } from "../protocol/tokens.ts";
@@ -96,19 +97,6 @@ export async function deleteRange(deleter: Deleter, range: KeyRange): Promise<De
     if (!(error instanceof QuartetError)) throw error;
     return { deleted, failure: { ...error.failure, definite: !mayHaveDeleted } };
   }
-}
-
-/** The reason to refuse a delete, if one of its bounds lies outside its prefix. */
-export function boundOutsidePrefix(
-  { prefix, after, before }: Pick<Range, "prefix" | "after" | "before">,
-): string | undefined {
-  if (prefix === undefined) return undefined;
-  const bound = [after, before].find((each) => each !== undefined && !String(each).startsWith(prefix));
-  if (bound === undefined) return undefined;
-  return `the bound ${show(bound)} does not start with the prefix ${
-    show(prefix)
-  }, so it would select all keys of the ` +
-    `prefix or none; a bound is a whole key, such as ${show(prefix + bound)}`;
 }
 
 /** The number of deleted keys, or a failure that says whether the work is half done. */

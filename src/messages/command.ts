@@ -6,7 +6,7 @@
  * @module
  */
 import type { ReplicaId } from "../membership/replica_id.ts";
-import type { Expectation, Once, Transaction, WireKey } from "../protocol/request.ts";
+import type { Expectation, Once, RangeOperation, Transaction, WireKey } from "../protocol/request.ts";
 import type { Stamp } from "../versions/stamp.ts";
 import type { Origin } from "../versions/version.ts";
 
@@ -44,7 +44,7 @@ export interface ExpireCommand {
   readonly until: number;
 }
 
-/** A transaction, or an increment as a transaction without conditions. No key is written twice. */
+/** A transaction, or an increment as a transaction without conditions. Each key gets at most one new version. */
 export interface TransactionCommand extends Transaction {
   readonly op: "txn";
   /** The stamp that the leader assigned to all writes of the transaction. */
@@ -73,7 +73,19 @@ export interface PutManyCommand {
   readonly once?: Once;
 }
 
-export type Command = WriteCommand | RegisterCommand | TransactionCommand | PutManyCommand | ExpireCommand;
+/** Deletes all keys of a range. Only a cluster with `BULK_FORMAT` logs this command, or a transaction with a range. */
+export interface DeleteRangeCommand extends RangeOperation {
+  readonly stamp: Stamp;
+  readonly once?: Once;
+}
+
+export type Command =
+  | WriteCommand
+  | RegisterCommand
+  | TransactionCommand
+  | PutManyCommand
+  | DeleteRangeCommand
+  | ExpireCommand;
 
 /** The value of a key. */
 export interface StoredValue {
@@ -96,6 +108,8 @@ export interface OperationOutcome {
   readonly expires?: number;
   /** Whether the key had no value before a put or an increment. */
   readonly isNew?: true;
+  /** The number of keys that a range delete has removed. */
+  readonly deleted?: number;
 }
 
 /** The reason why an operation in a transaction failed. The transaction then writes nothing. */
@@ -105,7 +119,9 @@ export type Obstacle =
   /** The new value of the counter would be out of range. */
   | "out_of_range"
   /** The results would exceed the size limit in `TransactionCommand.room`. */
-  | "too_large";
+  | "too_large"
+  /** The range deletes would remove more than `TRANSACTION_RANGE_KEYS_MAX` keys. */
+  | "too_many_keys";
 
 /** The result of a transaction. */
 export type TransactionOutcome =
@@ -140,6 +156,8 @@ export type CommandResult =
     /** That of the command that was applied. A retry of the command has a later one. */
     readonly ttl_start?: number;
   }
+  /** The range was deleted. `deleted` is the number of its keys that had a value. */
+  | { readonly kind: "deleted"; readonly stamp: Stamp; readonly origin: Origin; readonly deleted: number }
   /** The condition did not hold; `stamp` and `origin` belong to the current value, if there is one. */
   | { readonly kind: "conflict"; readonly stamp?: Stamp; readonly origin?: Origin }
   | TransactionOutcome
@@ -179,5 +197,6 @@ export type Proposal =
   | Omit<WriteCommand, "stamp">
   | Omit<TransactionCommand, "stamp">
   | Omit<PutManyCommand, "stamp">
+  | Omit<DeleteRangeCommand, "stamp">
   | RegisterCommand
   | ExpireCommand;

@@ -6,6 +6,10 @@ import { BATCH_READ_BYTES } from "../protocol/limits.ts";
 /** The limits of a page. */
 const PAGE = { countMax: 1024, bytesMax: 1024 * 1024 };
 
+export function isInRange({ begin, end }: KeyRange, storeKey: ByteString): boolean {
+  return begin <= storeKey && storeKey < end;
+}
+
 /** The store key at which the next page begins, or `end` if this page is the last. */
 export function endOf({ entries, more, next }: EntryPage, end: ByteString): ByteString {
   if (!more) return end;

@@ -21,6 +21,7 @@ export const LOCK_FIELDS = ["shortcut", "lease", "lease_stamps"] as const;
 
 const COMMON = ["level", "session", "context", "trace"] as const;
 const STAMPS = ["after_stamp", "deadline_stamp"] as const;
+const RANGE = ["prefix", "after", "before", "all"] as const;
 const WRITE = ["expect", "once", ...COMMON, ...STAMPS] as const;
 
 /** The further fields of each request, in the order in which messages list them. */
@@ -29,6 +30,7 @@ export const REQUEST_FIELDS = {
   put: ["key", "value", "ttl", "ttl_ms", "expires_ms", ...WRITE],
   delete: ["key", ...WRITE],
   increment: ["key", "by", "once", ...COMMON],
+  delete_range: [...RANGE, "once", "level", "session", "trace"],
   txn: [...BRANCH_FIELDS, ...LOCK_FIELDS, "once", ...COMMON],
   put_many: ["entries", "level", "once", ...STAMPS],
   get_many: ["keys", "level", "versions"],
@@ -51,5 +53,6 @@ export const OPERATION_FIELDS = new Map<unknown, readonly string[]>(Object.entri
     get: ["op", "key"],
     delete: ["op", "key"],
     increment: ["op", "key", "by"],
+    delete_range: ["op", ...RANGE],
   } satisfies Record<Operation["op"], readonly string[]>,
 ));

@@ -46,6 +46,7 @@ Deno.test("The requests of the protocol page are valid, and every op has an exam
     "config",
     "configure",
     "delete",
+    "delete_range",
     "fault",
     "get",
     "get_many",

@@ -140,6 +140,8 @@ export function replyObject(reply: Reply): Record<string, unknown> {
         ...(reply.siblings === undefined ? {} : { siblings: reply.siblings }),
         ...reply.receipt,
       };
+    case "deleted":
+      return { ok: true, deleted: reply.deleted, ...reply.receipt };
     case "answers":
     case "values":
       throw new TypeError("the command line sends no batches");

@@ -1,7 +1,7 @@
 /** The options and results of the methods of `KvClient`. @module */
 import type { Level } from "../../protocol/level.ts";
 import type { OperationResult, Sibling } from "../../protocol/reply.ts";
-import type { Condition, Operation as WireOperation, WireKey } from "../../protocol/request.ts";
+import type { Condition, KeyOperation, WireKey } from "../../protocol/request.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
 import type { CallOptions } from "./call.ts";
 
@@ -38,7 +38,7 @@ export type IncrementOptions = CallOptions & Pick<PutOptions, "ttl" | "ttl_ms">;
  * An operation of a transaction or a batch. It has a `key` and an `op`: "get", "delete", "put" with `value`,
  * or "increment" with `by`.
  */
-export type Operation = WireOperation | Extract<WireOperation, { op: "put" }> & Pick<PutOptions, "ttl">;
+export type Operation = KeyOperation | Extract<KeyOperation, { op: "put" }> & Pick<PutOptions, "ttl">;
 
 /** Options that select the keys of a scan. */
 export interface ScanOptions extends ReadOptions {

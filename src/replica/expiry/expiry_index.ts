@@ -14,7 +14,7 @@ import {
   keyOfDataKey,
   partsOfExpiryKey,
 } from "../../placement/store_keys.ts";
-import { entriesOf } from "../../placement/store_pages.ts";
+import { endOf, entriesOf } from "../../placement/store_pages.ts";
 import type { PutDerived, StoreReader } from "../../ports.ts";
 import { soonestExpiry } from "../../versions/record.ts";
 
@@ -121,13 +121,21 @@ export class ExpiryIndex {
     untilMs: number,
     { countMax, after }: { readonly countMax: number; readonly after?: ByteString | undefined },
   ): readonly ExpiringKey[] {
-    if (!this.mayHave(keyspace, untilMs)) return [];
+    const from = after === undefined ? undefined : `${after}\0` as ByteString;
+    return this.search(keyspace, untilMs, { countMax, from }).due;
+  }
+
+  /** Like `due`, but starts at the position `from`. If the result has `next`, further keys may be due from there on. */
+  search(
+    keyspace: string,
+    untilMs: number,
+    { countMax, from }: { readonly countMax: number; readonly from: ByteString | undefined },
+  ): { readonly due: readonly ExpiringKey[]; readonly next?: ByteString | undefined } {
+    if (!this.mayHave(keyspace, untilMs)) return { due: [] };
     const { begin, end } = expiryRange(keyspace);
-    const first = after === undefined
-      ? this.#first.get(keyspace)?.place ?? begin
-      : `${after}\0` as ByteString;
+    const first = from ?? this.#first.get(keyspace)?.place ?? begin;
     const page = this.#store!.scan({ begin: first, end, countMax, ...PAGE });
-    if (after === undefined) {
+    if (from === undefined) {
       const place = page.entries[0]?.key ?? page.next;
       this.#first.set(
         keyspace,
@@ -139,9 +147,9 @@ export class ExpiryIndex {
     const due: ExpiringKey[] = [];
     for (const { key: place } of page.entries) {
       const { wallMs, key } = partsOfExpiryKey(place);
-      if (wallMs > untilMs) break;
+      if (wallMs > untilMs) return { due };
       due.push({ key, place });
     }
-    return due;
+    return { due, next: page.more ? endOf(page, end) : undefined };
   }
 }

@@ -72,6 +72,7 @@ export function valueChars(request: StrongRequest | Operation): number {
     case "get":
     case "get_many":
     case "delete":
+    case "delete_range":
     case "increment":
     case "scan":
     case "register":

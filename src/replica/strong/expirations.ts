@@ -9,7 +9,8 @@
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
-import { firstBatchOf } from "../../placement/store_pages.ts";
+import { firstBatchOf, isInRange } from "../../placement/store_pages.ts";
+import type { KeyRange } from "../../ports.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { EXPIRED_KEYS_MAX } from "../../protocol/limits.ts";
 import type { WireKey } from "../../protocol/request.ts";
@@ -48,6 +49,8 @@ export class Expirations {
   readonly #groups: Groups;
   readonly #index: ExpiryIndex;
   readonly #sweeps = new WeakMap<Group, Sweep>();
+  /** The calls of `settleRanges` that continue at the next tick. */
+  readonly #paused: (() => void)[] = [];
 
   constructor(options: { readonly core: Core; readonly groups: Groups; readonly expiries: ExpiryIndex }) {
     this.#core = options.core;
@@ -98,6 +101,37 @@ export class Expirations {
   }
 
   /**
+   * Like `settle`, for the values in these ranges that have expired by now. Calls `then` at once if no value of the
+   * keyspace has expired. Otherwise removes them in batches, because there may be any number of them.
+   */
+  settleRanges(
+    group: Group,
+    ranges: readonly KeyRange[],
+    then: (unsettled: Unsettled | undefined) => void,
+  ): void {
+    const { keyspace } = group;
+    const { peers, store } = this.#core;
+    if (!this.#index.mayHave(keyspace.name)) return then(undefined);
+    const untilMs = peers.clocks.agreedWallMs();
+    const settleFrom = (from: ByteString | undefined): void => {
+      if (!group.isServing) return then("lost");
+      const page = this.#index.search(keyspace.name, untilMs, { countMax: EXPIRED_KEYS_MAX, from });
+      const inside = page.due.filter(({ key }) =>
+        ranges.some((range) => isInRange(range, keyspace.storeKey(key)))
+      );
+      const batch = firstBatchOf(inside, ({ key }) => store.get(keyspace.storeKey(key)));
+      const next = inside[batch.length]?.place ?? page.next;
+      this.settle(group, batch.map(({ key }) => keyspace.wireKey(key)), (unsettled, removedCount) => {
+        if (unsettled !== undefined || next === undefined) return then(unsettled);
+        // Wait for a tick unless this batch has waited for its entries. Otherwise one step could read the whole index.
+        if (removedCount > 0) settleFrom(next);
+        else this.#paused.push(() => settleFrom(next));
+      });
+    };
+    settleFrom(undefined);
+  }
+
+  /**
    * Returns a failure if the proposal sets a TTL, and this leader has not received clock readings from most members
    * of the cluster. It then cannot tell whether its own clock is behind, so the expiry time could be too early
    * (HAZARD H34). Being elected does not rule this out, because the group may contain only a few of those members.
@@ -113,6 +147,7 @@ export class Expirations {
 
   /** Removes some expired values in each group that this replica leads. */
   tick(): void {
+    for (const resume of this.#paused.splice(0)) resume();
     for (const group of this.#groups.awake()) {
       if (group.isServing && this.#index.mayHave(group.keyspace.name)) this.#sweep(group);
     }

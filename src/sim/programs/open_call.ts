@@ -89,7 +89,7 @@ export class OpenCall {
   }
 }
 
-function partsOf(request: Request): readonly { op: string; key: unknown; value?: string }[] {
+function partsOf(request: Request): readonly { op: string; key?: unknown; value?: string }[] {
   if (request.op === "put_many") {
     return request.entries.map(([key, value]) => ({
       op: value === undefined ? "delete" : "put",

@@ -4,6 +4,7 @@
  * @module
  */
 import { unreachable } from "../../base/assert.ts";
+import { utf8ByteString } from "../../base/bytes.ts";
 import type { LogEntry } from "../../consensus/messages.ts";
 import type {
   Command,
@@ -13,7 +14,7 @@ import type {
   TransactionCommand,
   WriteCommand,
 } from "../../messages/command.ts";
-import type { Condition, Expectation, WireKey } from "../../protocol/request.ts";
+import type { Condition, Expectation, RangeBounds, WireKey } from "../../protocol/request.ts";
 import type { Origin } from "../../versions/version.ts";
 
 /** The value of a key from the entry `index` on. */
@@ -24,12 +25,14 @@ interface Revision {
 
 /** What is known of one applied entry. */
 export interface ReplayedEntry {
-  /** The keys that the command names, whether or not it has changed them. */
+  /** The keys that the command names, whether or not it has changed them. A range names all keys that it has ever had. */
   readonly keys: readonly WireKey[];
   /** The number of keys with a value after the entry. */
   readonly size: number;
   /** Whether the conditions of a write or a transaction held. Undefined if the entry has evaluated none. */
   readonly isMet: boolean | undefined;
+  /** The number of keys that each range delete has removed. Undefined if the entry has run none. */
+  readonly deleted?: readonly number[] | undefined;
   /** The hash of the state after the entry, from the first member that knew its hash there. */
   hash?: number | undefined;
 }
@@ -43,6 +46,7 @@ export class Replay {
   #leader: Origin = "";
   #size = 0;
   #keys: WireKey[] = [];
+  #deleted: number[] | undefined;
 
   /** The index of the entry that `add` takes next. */
   get nextIndex(): number {
@@ -70,8 +74,9 @@ export class Replay {
   add({ command, leader }: LogEntry<Command>, outcome: CommandResult | undefined): void {
     this.#leader = leader ?? this.#leader;
     this.#keys = [];
+    this.#deleted = undefined;
     const isMet = command && this.#run(command, outcome);
-    this.#entries.push({ keys: this.#keys, size: this.#size, isMet });
+    this.#entries.push({ keys: this.#keys, size: this.#size, isMet, deleted: this.#deleted });
   }
 
   #run(command: Command, outcome: CommandResult | undefined): boolean | undefined {
@@ -87,6 +92,9 @@ export class Replay {
         return this.#transact(command);
       case "put_many":
         return this.#putMany(command);
+      case "delete_range":
+        this.#deleteRange(command);
+        return undefined;
       case "expire":
         for (const key of command.keys) {
           const expires = this.#get(key)?.expires ?? Infinity;
@@ -125,6 +133,10 @@ export class Replay {
     const version = { stamp: command.stamp, origin: this.#leader };
     const isMet = command.if.every((condition) => holds(condition, this.#get(condition.key)));
     for (const operation of isMet ? command.then : command.else) {
+      if (operation.op === "delete_range") {
+        this.#deleteRange(operation);
+        continue;
+      }
       const { key } = operation;
       switch (operation.op) {
         case "get":
@@ -148,6 +160,12 @@ export class Replay {
     return isMet;
   }
 
+  #deleteRange(range: RangeBounds): void {
+    const existing = this.keys().filter((key) => isInside(key, range) && this.#get(key) !== undefined);
+    for (const key of existing) this.#set(key, undefined);
+    this.#deleted = [...this.#deleted ?? [], existing.length];
+  }
+
   #get(key: WireKey): StoredValue | undefined {
     this.#keys.push(key);
     return this.valueAt(this.nextIndex, key);
@@ -158,6 +176,15 @@ export class Replay {
     if (stored !== undefined) this.#size++;
     this.#revisions.getOrInsert(String(key), { key, list: [] }).list.push({ index: this.nextIndex, stored });
   }
+}
+
+/** A logged key is a number in a keyspace with byte keys, whereas a bound may also be its digits. */
+function isInside(key: WireKey, { prefix = "", after, before }: RangeBounds): boolean {
+  const rank = (each: WireKey): number | string =>
+    typeof key === "number" ? Number(each) : utf8ByteString(String(each));
+  if (after !== undefined && rank(key) <= rank(after)) return false;
+  if (before !== undefined && rank(key) >= rank(before)) return false;
+  return String(key).startsWith(prefix);
 }
 
 function holds(condition: Condition | Expectation, stored: StoredValue | undefined): boolean {

@@ -30,6 +30,13 @@ export class ReplayWatch {
     if (entry.isMet !== undefined && entry.isMet !== isMetIn(outcome)) {
       report("a command has the outcome that a replay of the log gives", `entry ${index}, ${outcome?.kind}`);
     }
+    const isCountWrong = entry.deleted !== undefined && entry.deleted.join() !== deletedIn(outcome).join();
+    if (isCountWrong && !this.#watched.isDamaged()) {
+      report(
+        "a range delete counts its keys",
+        `entry ${index}, ${deletedIn(outcome)} instead of ${entry.deleted}`,
+      );
+    }
     this.#compare(index, entry.keys);
   }
 
@@ -68,6 +75,11 @@ export class ReplayWatch {
 
 function isMetIn(outcome: CommandResult | undefined): boolean {
   return outcome?.kind === "transacted" ? outcome.succeeded : outcome?.kind !== "conflict";
+}
+
+function deletedIn(outcome: CommandResult | undefined): number[] {
+  if (outcome?.kind === "deleted") return [outcome.deleted];
+  return outcome?.kind === "transacted" ? outcome.results.flatMap(({ deleted }) => deleted ?? []) : [];
 }
 
 function isSame(one: StoredValue | undefined, other: StoredValue | undefined): boolean {

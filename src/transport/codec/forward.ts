@@ -41,6 +41,7 @@ export function parseForwarded(round: number, { reply: input }: Fields): Forward
   switch (answer.kind) {
     case "written":
     case "value":
+    case "deleted":
     case "answers":
     case "values":
     case "transacted":

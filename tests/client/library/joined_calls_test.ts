@@ -2,7 +2,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { connect } from "../../../src/client/library/connect.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
-import type { Operation } from "../../../src/protocol/request.ts";
+import type { KeyOperation } from "../../../src/protocol/request.ts";
 import { clusterTest } from "../../harness/processes.ts";
 import { type Answer, errorOf, RECEIPT, type Received, ScriptedReplica } from "./scripted_replica.ts";
 import { resultsOfFailed } from "../../harness/batches.ts";
@@ -12,7 +12,7 @@ const STRONG = { ...RECEIPT, level: "LINEARIZABLE" } as const;
 
 /** Answers like a strong keyspace in which only the key `a` exists, and the key `bad` is invalid. */
 function answerTo({ op, key, then = [] }: Received): Answer {
-  const operations = then as readonly Operation[];
+  const operations = then as readonly KeyOperation[];
   if (key === "bad" || operations.some((operation) => operation.key === "bad")) {
     return errorOf("malformed_request");
   }
@@ -32,7 +32,7 @@ function answerTo({ op, key, then = [] }: Received): Answer {
 function wordsOf({ op, key, then }: Received): string {
   if (op !== "txn") return `${op} ${key}`;
   return `txn: ${
-    (then as readonly Operation[]).map((operation) => `${operation.op} ${operation.key}`).join(", ")
+    (then as readonly KeyOperation[]).map((operation) => `${operation.op} ${operation.key}`).join(", ")
   }`;
 }
 
@@ -51,7 +51,7 @@ Deno.test("Concurrent calls on a strong keyspace share a transaction, and each g
     ...["put a", "get a", "txn: put a, put b", "txn: get a, get b, get a", "put d"],
   ]);
   const [{ then }] = replica.received.slice(2) as [Received];
-  assertEquals((then as readonly Operation[])[1], { op: "put", key: "b", value: "3", ttl_ms: 9 });
+  assertEquals((then as readonly KeyOperation[])[1], { op: "put", key: "b", value: "3", ttl_ms: 9 });
 });
 
 Deno.test("Joined calls have one time limit and no session or signal, and write each key once", async () => {

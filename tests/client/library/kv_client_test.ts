@@ -8,7 +8,7 @@ import { connect } from "../../../src/client/library/connect.ts";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
 import { TcpLink } from "../../../src/client/tcp_link.ts";
-import type { Operation } from "../../../src/protocol/request.ts";
+import type { KeyOperation } from "../../../src/protocol/request.ts";
 import { encodeSession, parseSession } from "../../../src/protocol/tokens.ts";
 import { type Answer, errorOf, RECEIPT, type Received, ScriptedReplica } from "./scripted_replica.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
@@ -249,7 +249,7 @@ Deno.test("a batch has a result for each operation, and one failure does not aff
     assertEquals([got, put], [{ key: "a", value: "x", version: VERSION }, { key: "b", version: VERSION }]);
     assertEquals([failed?.key, failed?.error?.code], ["c", "too_large"]);
     const [unknown] = await resultsOfFailed(
-      kv.batch([{ op: "PUT", key: "a", value: "1" } as unknown as Operation]),
+      kv.batch([{ op: "PUT", key: "a", value: "1" } as unknown as KeyOperation]),
     );
     assertStringIncludes(unknown!.error!.message, '"op" is "PUT"; allowed: get, put');
   }));

@@ -67,7 +67,11 @@ for (const kind of ["lock", "keepAlive"] as const) {
       const options = { once: undefined, valueBytesMax: 100_000, ttlStartMs: () => 0 };
       const stamp = FIRST_STAMP + 1;
       const held = leasesIn({ ...proposalOf(asked, asked.request, options), stamp });
-      assertEquals(held.map(({ key }) => key), asked.request.then.map(({ key }) => key), "it is no lease");
+      assertEquals(
+        held.map(({ key }) => key),
+        asked.request.then.map((each) => "key" in each && each.key),
+        "it is no lease",
+      );
       if (kind === "keepAlive") assert(held.every(({ leaseStamp }) => leaseStamp === FIRST_STAMP));
     }
   });

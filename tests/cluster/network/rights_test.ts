@@ -37,6 +37,7 @@ const SAMPLES: Readonly<Record<Request["op"], readonly object[]>> = {
   put: [{ key: KEY, value: "1" }],
   put_many: [{ entries: [[KEY, "1"]] }],
   delete: [{ key: KEY }],
+  delete_range: [{ prefix: KEY }, { all: true }],
   increment: [{ key: KEY }],
   register: [{ client: "c1" }],
   status: [{}, { brief: true }],

@@ -2,13 +2,18 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { type Carried, StagedCluster } from "../../harness/staged_cluster.ts";
+import { BULK_FORMAT } from "../../../src/protocol/format.ts";
 import type { Condition, Operation, Request } from "../../../src/protocol/request.ts";
 
 const LARGE = "x".repeat(200_000);
 
 /** A follower that forwards requests. The test may hold back its requests to the leader, or their answers. */
 class Scene {
-  readonly cluster = new StagedCluster({ memberCount: 3, main: { mode: "strong", keys: "text" } });
+  readonly cluster = new StagedCluster({
+    memberCount: 3,
+    main: { mode: "strong", keys: "text" },
+    format: BULK_FORMAT,
+  });
   readonly leader: string;
   readonly follower: string;
   /** The operation and the target of each forward, including those that were held back. */
@@ -98,12 +103,19 @@ const PUT_C = { op: "put", key: "c", value: "1" } as const;
 const HELD = { key: "lock", exists: true } as const;
 const RENEW = { op: "put", key: "lock", value: "me", ttl_ms: 1000 } as const;
 const VERSION = { key: "lock", version: 1 };
+const RANGE = { op: "delete_range", after: "b", before: "m" } as const;
 
 const ORDERS: [name: string, waiting: Request, later: Request, passes: boolean][] = [
   ["a transaction on other keys", PUT_B, txn([], PUT_C), true],
   ["a transaction that deletes the key", PUT_B, txn([], { op: "delete", key: "b" }), false],
   ["a transaction that tests the key", PUT_B, txn([{ key: "b", absent: true }], PUT_C), false],
   ["a transaction that reads the key", PUT_B, txn([], { op: "get", key: "b" }, PUT_C), false],
+  ["a range delete that has the key", PUT_B, { op: "delete_range", prefix: "b" }, false],
+  ["a range delete beside the key", PUT_B, RANGE, true],
+  ["a range delete that has a tested key", txn([HELD], PUT_B), txn([], RANGE), false],
+  ["a put into a deleted range", txn([], PUT_B, RANGE), PUT_C, false],
+  ["a put at the bound of a deleted range", txn([], PUT_B, RANGE), { ...PUT_C, key: "m" }, true],
+  ["a range delete that overlaps another", txn([], PUT_B, RANGE), { op: "delete_range", after: "k" }, false],
   ["a put of a key in a transaction", txn([], PUT_B, PUT_C), PUT_C, false],
   [
     "a put of a key in the other branch",

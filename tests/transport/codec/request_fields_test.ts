@@ -93,6 +93,7 @@ const SHORTEST: Record<DataOp, object> = {
   put: PUT,
   delete: { key: "a" },
   increment: { key: "a" },
+  delete_range: { prefix: "a" },
   txn: { then: THEN },
   put_many: { entries: [["a", "x"]] },
   get_many: { keys: ["a"] },

@@ -119,7 +119,7 @@ Deno.test("A wrong type in any field is refused with the field, its value and th
     [
       "op",
       "putt",
-      '"op" is "putt"; allowed: put, get, delete, put_many, get_many, increment, txn, inspect, scan, watch',
+      '"op" is "putt"; allowed: put, get, delete, put_many, get_many, increment, delete_range, txn, inspect, scan',
     ],
     ["op", undefined, '"op" is missing'],
     ["keyspace", 4, '"keyspace" is 4'],

@@ -2,7 +2,8 @@
 import { persist, sendPatiently } from "../../../backup/cluster.ts";
 import type { Part } from "../../../backup/read.ts";
 import { writeLevel } from "../../../backup/write.ts";
-import { boundOutsidePrefix, type Deleter, deleteRange } from "../../../client/delete_range.ts";
+import { type Deleter, deleteRange } from "../../../client/delete_range.ts";
+import { boundOutsidePrefix } from "../../../protocol/range_bounds.ts";
 import { orThrow, QuartetError } from "../../../client/library/quartet_error.ts";
 import { countRange } from "../../../client/ranges.ts";
 import { ERRORS } from "../../../protocol/error_codes.ts";

@@ -1,15 +1,27 @@
 /**
  * Decides whether a write must stay behind earlier writes that are queued. Two writes keep their order if
  * either changes a key that the other changes, tests or reads. A read never has to wait, because it need not
- * see writes that are not yet acknowledged.
+ * see writes that are not yet acknowledged. A range delete changes every key that its range could hold.
  * @module
  */
-import { type Condition, isWrite, type Transaction, type WireKey } from "../../../protocol/request.ts";
+import type { ByteString } from "../../../base/bytes.ts";
+import { isInRange } from "../../../placement/store_pages.ts";
+import type { KeyRange } from "../../../ports.ts";
+import {
+  type Condition,
+  isWrite,
+  type Operation,
+  type Transaction,
+  type WireKey,
+} from "../../../protocol/request.ts";
+import { keyRangeOf } from "../../core/pages.ts";
 import type { StrongAsked } from "../asked.ts";
 
-/** What a write does with one key. The key includes its keyspace. */
-export interface KeyUse {
-  readonly key: string;
+/** What a write does with one store key, or the range that it deletes. */
+export type KeyUse = OneKeyUse | KeyRange;
+
+interface OneKeyUse {
+  readonly key: ByteString;
   readonly how: "changes" | "reads" | Condition;
   /** If the write renews the key's lease, the value that it puts. */
   readonly renews?: string;
@@ -21,49 +33,58 @@ interface Claimant {
 
 /** The keys that a set of queued writes change, test or read. */
 export class KeyClaims {
-  readonly #changed = new Set<string>();
-  readonly #observed = new Map<string, ("reads" | Condition)[]>();
+  readonly #changed = new Set<ByteString>();
+  readonly #observed = new Map<ByteString, ("reads" | Condition)[]>();
+  readonly #deleted: KeyRange[] = [];
 
   add({ keyUses }: Claimant): void {
-    for (const { key, how } of keyUses) {
-      if (how === "changes") this.#changed.add(key);
-      else if (this.#observed.has(key)) this.#observed.get(key)!.push(how);
-      else this.#observed.set(key, [how]);
+    for (const use of keyUses) {
+      if ("begin" in use) this.#deleted.push(use);
+      else if (use.how === "changes") this.#changed.add(use.key);
+      else this.#observed.getOrInsert(use.key, []).push(use.how);
     }
   }
 
   /** Whether a later request must stay behind one of these writes. */
   holdsBack({ keyUses }: Claimant): boolean {
-    return keyUses.some(({ key, how, renews }) => {
-      if (this.#changed.has(key)) return true;
-      const observers = how === "changes" ? this.#observed.get(key) ?? [] : [];
-      // Let the renewal of a lease overtake the transactions that only test that the lease is still held.
-      // Otherwise the lease could expire while its renewal waits behind them.
-      return observers.some((each) => renews === undefined || !isLeaseGuard(each, renews));
-    });
+    return keyUses.some((use) => "begin" in use ? this.#claimsPartOf(use) : this.#claimsKey(use));
+  }
+
+  #claimsPartOf(range: KeyRange): boolean {
+    if (this.#deleted.some(({ begin, end }) => begin < range.end && range.begin < end)) return true;
+    const isInside = (key: ByteString): boolean => isInRange(range, key);
+    return this.#changed.keys().some(isInside) || this.#observed.keys().some(isInside);
+  }
+
+  #claimsKey({ key, how, renews }: OneKeyUse): boolean {
+    if (this.#changed.has(key) || this.#deleted.some((range) => isInRange(range, key))) return true;
+    const observers = how === "changes" ? this.#observed.get(key) ?? [] : [];
+    // Let the renewal of a lease overtake the transactions that only test that the lease is still held.
+    // Otherwise the lease could expire while its renewal waits behind them.
+    return observers.some((each) => renews === undefined || !isLeaseGuard(each, renews));
   }
 }
 
 export function keyUsesOf({ request, keyspace, key }: StrongAsked): KeyUse[] {
   if (!isWrite(request)) return [];
+  if (request.op === "delete_range") return [keyRangeOf(keyspace, request)];
   if (request.op !== "txn" && request.op !== "put_many") {
-    return [{ key: `${keyspace.name} ${key}`, how: "changes" }];
+    return [{ key: keyspace.storeKey(key), how: "changes" }];
   }
-  const use = (given: WireKey, how: KeyUse["how"], renews?: string): KeyUse[] => {
+  const use = (given: WireKey, how: OneKeyUse["how"], renews?: string): KeyUse[] => {
     const parsed = keyspace.parseKey(given);
-    return parsed.ok ? [{ key: `${keyspace.name} ${parsed.value}`, how, renews }] : [];
+    return parsed.ok ? [{ key: keyspace.storeKey(parsed.value), how, renews }] : [];
   };
   if (request.op === "put_many") return request.entries.flatMap(([each]) => use(each, "changes"));
   const renews = isRenewal(request);
+  const usesOf = (each: Operation): KeyUse[] => {
+    if (each.op === "delete_range") return [keyRangeOf(keyspace, each)];
+    if (each.op === "get") return use(each.key, "reads");
+    return use(each.key, "changes", renews && each.op === "put" ? each.value : undefined);
+  };
   return [
     ...request.if.flatMap((condition) => use(condition.key, condition)),
-    ...[...request.then, ...request.else].flatMap((each) =>
-      use(
-        each.key,
-        each.op === "get" ? "reads" : "changes",
-        renews && each.op === "put" ? each.value : undefined,
-      )
-    ),
+    ...[...request.then, ...request.else].flatMap(usesOf),
   ];
 }
 

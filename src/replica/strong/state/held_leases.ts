@@ -116,6 +116,11 @@ export class HeldLeases {
     this.#leaseStamps.delete(key);
   }
 
+  /** Forgets the leases of a range that was deleted. */
+  deleteWhere(isDeleted: (key: WireKey) => boolean): void {
+    for (const key of this.#endsMs.keys()) if (isDeleted(key)) this.delete(key);
+  }
+
   /** The `leaseStamp` of the key's lease; undefined if it has none, or this member has not seen its last write. */
   leaseStampOf(key: WireKey): Stamp | undefined {
     return this.#leaseStamps.get(key);

@@ -351,5 +351,6 @@ function hashOf(outcome: CommandResult): number {
   const { stamp = 0, origin = "" } = "stamp" in outcome ? outcome : {};
   const isNew = "isNew" in outcome && outcome.isNew;
   const hash = hashText(outcome.kind, hashText(origin, hashNumber(stamp, isNew ? 1 : 0)));
+  if (outcome.kind === "deleted") return hashNumber(outcome.deleted, hash);
   return outcome.kind === "written_many" ? hashText(outcome.created, hash) : hashOfTransaction(outcome, hash);
 }

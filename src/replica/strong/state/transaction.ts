@@ -4,7 +4,8 @@
  * @module
  */
 import { utf8Length } from "../../../base/bytes.ts";
-import type { Condition, Operation, WireKey } from "../../../protocol/request.ts";
+import { TRANSACTION_RANGE_KEYS_MAX } from "../../../protocol/limits.ts";
+import type { Condition, KeyOperation, Operation, RangeBounds, WireKey } from "../../../protocol/request.ts";
 import type { Origin } from "../../../versions/version.ts";
 import type {
   CommandResult,
@@ -25,8 +26,12 @@ const INTEGER = /^(0|-?[1-9]\d{0,18})$/;
 /** The maximum absolute value of a counter. Every counter fits into a signed 64-bit integer. */
 const COUNTER_MAX = 2n ** 63n - 1n;
 
-/** Returns the value of a key. */
-export type Get = (key: WireKey) => StoredValue | undefined;
+/** The values before a transaction. */
+export interface Values {
+  get(key: WireKey): StoredValue | undefined;
+  /** The keys of a range that have a value, followed by those of `others` that are in the range. Reads lazily. */
+  keysIn(range: RangeBounds, others: readonly WireKey[]): Iterable<WireKey>;
+}
 
 /** The new value of a key; without `value` the key is deleted. */
 export type Written = Pick<Partial<StoredValue>, "value" | "expires"> & {
@@ -40,33 +45,55 @@ export interface Evaluation {
   readonly writes: ReadonlyMap<WireKey, Written>;
 }
 
-/** Evaluates a transaction without changing any value. `origin` is the origin of its writes. */
-export function evaluate(command: TransactionCommand, origin: Origin, get: Get): Evaluation {
+/**
+ * Evaluates a transaction without changing any value. `origin` is the origin of its writes. Each operation sees the
+ * earlier ones, and of several writes of a key only the last is stored.
+ */
+export function evaluate(command: TransactionCommand, origin: Origin, values: Values): Evaluation {
   const { stamp, room } = command;
-  const succeeded = command.if.every((condition) => isMet(condition, get(condition.key)));
+  const succeeded = command.if.every((condition) => isMet(condition, values.get(condition.key)));
   const writes = new Map<WireKey, Written>();
   const results: OperationOutcome[] = [];
   let bytes = 0;
+  let deletedCount = 0;
   /** The value of a key after the earlier operations. */
   const current = (key: WireKey): StoredValue | undefined => {
     const written = writes.get(key);
-    if (written === undefined) return get(key);
+    if (written === undefined) return values.get(key);
     const { value, expires } = written;
     return value === undefined ? undefined : { value, stamp, origin, expires };
   };
-  for (const operation of succeeded ? command.then : command.else) {
-    const { key } = operation;
-    const stored = current(key);
-    const result = resultOf(operation, stored);
-    if (typeof result === "string") return obstructed(result, key);
+  const deleteRange = (range: RangeBounds): OperationOutcome | Obstacle => {
+    const before = deletedCount;
+    for (const key of values.keysIn(range, [...writes.keys()])) {
+      const isGone = writes.has(key) && writes.get(key)!.value === undefined;
+      if (isGone) continue;
+      if (++deletedCount > TRANSACTION_RANGE_KEYS_MAX) return "too_many_keys";
+      writes.set(key, {});
+    }
+    return { deleted: deletedCount - before };
+  };
+  const runOnKey = (operation: KeyOperation): OperationOutcome | Obstacle => {
+    const result = resultOf(operation, current(operation.key));
+    const written = typeof result === "string" ? "nothing" : writeOf(operation, result);
+    if (written !== "nothing") writes.set(operation.key, written);
+    return result;
+  };
+  const operations = succeeded ? command.then : command.else;
+  for (const operation of operations) {
+    const result = operation.op === "delete_range" ? deleteRange(operation) : runOnKey(operation);
+    if (typeof result === "string") return obstructed(result, labelOf(operation));
     bytes += bytesOf(result);
-    if (bytes > room) return obstructed("too_large", key);
+    if (bytes > room) return obstructed("too_large", labelOf(operation));
     results.push(result);
-    const written = writeOf(operation, result);
-    if (written !== "nothing") writes.set(key, written);
   }
-  const version = writes.size === 0 ? {} : { stamp, origin };
+  const version = operations.every(({ op }) => op === "get") ? {} : { stamp, origin };
   return { outcome: { kind: "transacted", succeeded, ...version, results }, writes };
+}
+
+/** The key by which results and failures name an operation. */
+export function labelOf(operation: Operation): WireKey {
+  return operation.op === "delete_range" ? operation.prefix ?? "" : operation.key;
 }
 
 function obstructed(obstacle: Obstacle, key: WireKey): Evaluation {
@@ -79,7 +106,7 @@ function isMet(condition: Condition, stored: StoredValue | undefined): boolean {
   return "value" in condition ? stored?.value === condition.value : stored?.stamp === condition.version;
 }
 
-function resultOf(operation: Operation, stored: StoredValue | undefined): OperationOutcome | Obstacle {
+function resultOf(operation: KeyOperation, stored: StoredValue | undefined): OperationOutcome | Obstacle {
   const created = stored === undefined ? { isNew: true } as const : {};
   const { expires } = operation.op === "put" ? operation : stored ?? {};
   const expiry = expires === undefined ? {} : { expires };
@@ -102,7 +129,7 @@ function resultOf(operation: Operation, stored: StoredValue | undefined): Operat
   }
 }
 
-function writeOf(operation: Operation, result: OperationOutcome): Written | "nothing" {
+function writeOf(operation: KeyOperation, result: OperationOutcome): Written | "nothing" {
   switch (operation.op) {
     case "get":
       return "nothing";
@@ -136,8 +163,8 @@ export function resultChars(outcome: CommandResult): number {
 export function hashOfTransaction(outcome: CommandResult, hash: number): number {
   if (outcome.kind === "obstructed") return hashText(String(outcome.key), hashText(outcome.obstacle, hash));
   if (outcome.kind !== "transacted") return hash;
-  return outcome.results.reduce((sum, { value, stamp = 0, origin = "", isNew = false }) => {
-    const kind = (value === undefined ? 2 : 0) + (isNew ? 1 : 0);
+  return outcome.results.reduce((sum, { value, stamp = 0, origin = "", isNew = false, deleted = 0 }) => {
+    const kind = 4 * deleted + (value === undefined ? 2 : 0) + (isNew ? 1 : 0);
     return hashText(value ?? "", hashText(origin, hashNumber(stamp, hashNumber(kind, sum))));
   }, hashNumber(outcome.succeeded ? 1 : 0, hash));
 }

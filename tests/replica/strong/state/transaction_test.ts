@@ -165,7 +165,7 @@ function applyToMap(
     "value" in each ? values.get(each.key as string) === each.value : !values.has(each.key as string)
   );
   return (holds ? then : otherwise).map((operation) => {
-    const key = operation.key as string;
+    const { key } = operation as { key: string };
     if (operation.op === "put") values.set(key, operation.value);
     if (operation.op === "delete") values.delete(key);
     if (operation.op === "increment") values.set(key, String(Number(values.get(key) ?? 0) + operation.by));

@@ -1,0 +1,239 @@
+/** Tests of range deletes in a strong keyspace, alone and in transactions. @module */
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import type { Result } from "../../../src/base/failure.ts";
+import { type Failure, isDefinite } from "../../../src/protocol/failure.ts";
+import { BASE_FORMAT, BULK_FORMAT } from "../../../src/protocol/format.ts";
+import { TRANSACTION_RANGE_KEYS_MAX } from "../../../src/protocol/limits.ts";
+import type { Reply } from "../../../src/protocol/reply.ts";
+import type { DeleteRangeRequest, Operation, Request, WireKey } from "../../../src/protocol/request.ts";
+import { decodeReply, encodeReply } from "../../../src/transport/codec/reply.ts";
+import { parseOperation } from "../../../src/transport/codec/request.ts";
+import type { ReplicaStage, StageOptions } from "../../harness/replica_stage.ts";
+import { StagedCluster } from "../../harness/staged_cluster.ts";
+
+const ONCE = { client: "c", sequence: 0, acked_below: 0 };
+const PREFIX = { op: "delete_range", prefix: "a/" } as const;
+
+/** Three replicas that r1 leads. Requests go to a follower. */
+class Group {
+  readonly cluster: StagedCluster;
+
+  constructor(options: StageOptions = {}) {
+    const main = { mode: "strong", keys: "text", replication: 3 };
+    this.cluster = new StagedCluster({ memberCount: 3, main, format: BULK_FORMAT, ...options });
+    this.cluster.tick(1000);
+  }
+
+  get leader(): ReplicaStage {
+    return this.cluster.stage(this.cluster.stage("r2").status().groups![0]!.leader!);
+  }
+
+  ask(request: Request, stage = this.cluster.stage("r2")): Result<Reply, Failure> {
+    const id = stage.request(request);
+    this.cluster.carry();
+    while (stage.reply(id) === undefined) this.cluster.tick(50);
+    return stage.reply(id)!;
+  }
+
+  put(keys: readonly WireKey[], ttlMs?: number): void {
+    for (let at = 0; at < keys.length; at += 500) {
+      const entries = keys.slice(at, at + 500).map((key) => [key, "v", ttlMs] as const);
+      assert(this.ask({ op: "put_many", entries }).ok);
+    }
+  }
+
+  /** The number of deleted keys, or the error code. */
+  delete(range: Omit<DeleteRangeRequest, "op">, stage?: ReplicaStage): number | string {
+    const result = this.ask({ op: "delete_range", ...range }, stage);
+    return result.ok ? (result.value as { deleted: number }).deleted : result.failure.code;
+  }
+
+  /** The count or the value of each result, or the error code. */
+  transact(...then: Operation[]): unknown {
+    const result = this.ask({ op: "txn", if: [], then, else: [] });
+    if (!result.ok) return result.failure.code;
+    assert(result.value.kind === "transacted");
+    return result.value.results.map(({ deleted, value }) => deleted ?? value);
+  }
+
+  keys(scan: Partial<Extract<Request, { op: "scan" }>> = {}): WireKey[] {
+    const result = this.ask({ op: "scan", ...scan });
+    assert(result.ok && result.value.kind === "page", JSON.stringify(result));
+    return result.value.page.entries.map(({ key }) => key);
+  }
+}
+
+function numbered(prefix: string, count: number): string[] {
+  return Array.from({ length: count }, (_, at) => prefix + String(at).padStart(4, "0"));
+}
+
+Deno.test("A range delete removes the keys with its prefix and between its bounds, and counts them", () => {
+  const group = new Group();
+  group.put(["a", "a/1", "a/2", "a/3", "a/4", "a0", "b", "\uffff", "😀"]);
+  assertEquals(group.delete({ prefix: "a/", after: "a/1", before: "a/4" }), 2);
+  assertEquals(group.delete({ after: "b", before: "a" }), 0);
+  assertEquals(group.delete({ after: "\uffff" }), 1, "keys are in the order of their UTF-8 bytes");
+  assertEquals(group.delete({ prefix: "a/" }), 2);
+  assertEquals(group.keys(), ["a", "a0", "b", "\uffff"]);
+  assertEquals(group.keys({ reverse: true }), ["\uffff", "b", "a0", "a"]);
+  assertEquals(group.delete({ before: 5 }), "malformed_request");
+  assertEquals(group.delete({ all: true }), 4);
+  assertEquals(group.keys(), []);
+});
+
+Deno.test("A range delete takes byte keys, with bounds that may lie beyond them", () => {
+  const group = new Group({ main: { mode: "strong", keys: "byte", replication: 3 } });
+  group.put([0, 1, 9, 10, 100, 254, 255]);
+  assertEquals(
+    [{ after: 255 }, { after: 256 }, { before: 0 }, { before: -1 }].map((each) => group.delete(each)),
+    [0, 0, 0, 0],
+  );
+  assertEquals(group.delete({ after: "1", before: 100 }), 2);
+  assertEquals(group.delete({ after: 254, before: 256 }), 1);
+  assertEquals(
+    group.transact({ op: "put", key: "2", value: "v" }, { op: "delete_range", after: -1, before: 3 }),
+    [undefined, 3],
+  );
+  assertEquals(group.keys(), [100, 254]);
+  assertEquals(group.delete({ prefix: "1" }), "malformed_request");
+});
+
+Deno.test("A range delete must name its range, and is never taken for the whole keyspace", () => {
+  const wrong = [
+    {},
+    { prefix: "" },
+    { after: "" },
+    { prefix: null },
+    { all: false },
+    { all: true, prefix: "a" },
+    { prefix: "log/", after: "2026" },
+    { prefix: "\ud800" },
+  ];
+  for (const range of wrong) {
+    const operation = { op: "delete_range", ...range };
+    assert(!parseOperation(operation).ok, JSON.stringify(range));
+    assert(!parseOperation({ op: "txn", then: [operation] }).ok, JSON.stringify(range));
+  }
+  const request = { ...PREFIX, after: "a/1", before: "a/2", keyspace: "k", once: ONCE, session: "" };
+  assertEquals(parseOperation(request), { ok: true, value: request });
+});
+
+Deno.test("The answer to a range delete has a version and a session, and survives the wire", () => {
+  const group = new Group();
+  group.put(["a/1"]);
+  const result = group.ask({ ...PREFIX, session: "" });
+  assert(result.ok && result.value.kind === "deleted");
+  assert(result.value.receipt.version !== undefined && result.value.receipt.session !== undefined);
+  assertEquals(decodeReply(JSON.parse(encodeReply(1, result)))?.result, JSON.parse(JSON.stringify(result)));
+});
+
+Deno.test("The operations of a transaction see its earlier range deletes, and the reverse", () => {
+  const group = new Group();
+  group.put(["a/1", "a/2", "a/3", "b"]);
+  const get = { op: "get", key: "a/1" } as const;
+  const results = group.transact(
+    get,
+    { op: "delete", key: "a/2" },
+    { op: "put", key: "a/4", value: "new" },
+    PREFIX,
+    get,
+    { op: "delete_range", before: "c" },
+    { op: "increment", key: "a/3", by: 1 },
+  );
+  assertEquals(results, ["v", undefined, undefined, 3, undefined, 1, "1"]);
+  assertEquals(group.keys(), ["a/3"]);
+});
+
+Deno.test("A transaction whose range deletes have too many keys together writes nothing", () => {
+  const group = new Group();
+  group.put([...numbered("a/", TRANSACTION_RANGE_KEYS_MAX), "b"]);
+  const put = { op: "put", key: "c", value: "v" } as const;
+  assertEquals(group.transact(put, PREFIX, { op: "delete_range", prefix: "b" }), "too_large");
+  assertEquals(group.keys({ after: "a/1022" }), ["a/1023", "b"]);
+  assertEquals(group.transact(put, PREFIX, PREFIX), [undefined, TRANSACTION_RANGE_KEYS_MAX, 0]);
+});
+
+Deno.test("H19: a repeated range delete returns its first count and erases nothing, also after a restart or snapshot", () => {
+  const group = new Group();
+  const { cluster } = group;
+  group.ask({ op: "register", client: "c" });
+  group.put(["a/1", "a/2"]);
+  assertEquals(group.delete({ prefix: "a/", once: ONCE }), 2);
+  group.put(["a/1"]);
+  assertEquals(group.delete({ prefix: "a/", once: ONCE }), 2);
+  cluster.tick(1500);
+  for (const id of cluster.stages.keys()) cluster.restart(id);
+  cluster.tick(2000);
+  assertEquals(group.delete({ prefix: "a/", once: ONCE }), 2);
+  group.ask({ op: "transfer", to: "r1" });
+  cluster.crash("r3");
+  cluster.start("r3", { epoch: "e3b" });
+  cluster.tick(5000);
+  assert(group.ask({ op: "transfer", to: "r3" }).ok);
+  assertEquals(group.delete({ prefix: "a/", once: ONCE }), 2);
+  assertEquals(group.keys(), ["a/1"]);
+});
+
+Deno.test("A range delete is refused definitely below its data format, and in an eventual keyspace", () => {
+  const cases: [StageOptions, RegExp][] = [
+    [{ format: BASE_FORMAT }, /upgrade finish/],
+    [{ main: { keys: "text" } }, /eventual keyspace.*mode = "strong"/],
+  ];
+  for (const [options, advice] of cases) {
+    const group = new Group(options);
+    group.cluster.isCarried = ({ message }) => {
+      assert(!JSON.stringify(message).includes("delete_range"));
+      return true;
+    };
+    const requests: Request[] = [PREFIX, { op: "txn", if: [], then: [], else: [PREFIX] }];
+    for (const request of requests) {
+      const result = group.ask(request);
+      assert(!result.ok && isDefinite(result.failure));
+      assertMatch(result.failure.message, advice);
+    }
+  }
+});
+
+Deno.test("Expired values do not count as deleted, and later writes of the range wait for their removal", () => {
+  const group = new Group();
+  const { leader, cluster } = group;
+  group.put(["a/kept"]);
+  group.put([...numbered("0/", 600), ...numbered("a/", 600)], 200);
+  // Without a tick, the expired values stay.
+  for (const stage of cluster.stages.values()) stage.nowMs += 250;
+  const deletion = leader.request(PREFIX);
+  const inside = leader.put("a/next", "v", "LINEARIZABLE");
+  const outside = leader.put("b", "v", "LINEARIZABLE");
+  cluster.carry();
+  assertEquals(leader.outcome(inside), "waiting");
+  assertMatch(leader.outcome(outside), /^written/);
+  cluster.tick(100);
+  assertMatch(JSON.stringify(leader.reply(deletion)), /"deleted":1,/);
+  assertEquals(group.keys({ after: "1" }), ["a/next", "b"]);
+});
+
+Deno.test("A scan of a snapshot still has a range that is deleted meanwhile", () => {
+  const group = new Group();
+  group.put(["a/1", "a/2", "a/3"]);
+  assertEquals(group.keys({ snapshot: "s", limit: 1 }), ["a/1"]);
+  group.delete({ prefix: "a/" });
+  assertEquals(group.keys({ snapshot: "s", after: "a/1" }), ["a/2", "a/3"]);
+  assertEquals(group.keys({ snapshot: "t" }), []);
+});
+
+Deno.test("A range delete ends the leases in its range, and frees a lock for the shortcut", () => {
+  const group = new Group();
+  const key = "lock/x/~0000000000000001";
+  const put = { op: "put", key, value: "me", ttl_ms: 60_000 } as const;
+  const succeeds = (request: Omit<Extract<Request, { op: "txn" }>, "op">): boolean => {
+    const result = group.ask({ op: "txn", ...request });
+    return result.ok && result.value.kind === "transacted" && result.value.succeeded;
+  };
+  const takesShortcut = (): boolean =>
+    !succeeds({ if: [], then: [], else: [put], shortcut: { prefix: "lock/x/", stamp: 0 } });
+  assert(takesShortcut());
+  assert(!takesShortcut());
+  assertEquals(group.delete({ prefix: "lock/" }), 1);
+  assert(!succeeds({ if: [{ key, value: "me" }], then: [put], else: [] }), "the holder cannot renew");
+  assert(takesShortcut());
+});
