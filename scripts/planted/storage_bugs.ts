@@ -5,6 +5,7 @@ const ENGINE = "storage/engine.ts";
 const RECOVERY = "storage/recovery/recovery.ts";
 const ENTRIES = "storage/entries.ts";
 const MEMTABLE = "storage/memtable.ts";
+const RANGE_TEST = "tests/storage/hidden_ranges_test.ts";
 const FRAME = "storage/log/frame.ts";
 const APPLY = "    await synced;\n    this.#answer(batch, this.#merge(batch));\n";
 
@@ -248,6 +249,44 @@ export const STORAGE_BUGS = {
     test: "tests/storage/memtable_property_test.ts",
     testName: "sorted on every scan",
   },
+  /** A key that has left the memtable is still found there. */
+  dropped_key_found: {
+    changes: [{ file: MEMTABLE, find: "this.#hasFlag(row, IS_DROPPED) ? NONE : row", put: "row" }],
+    test: "tests/storage/memtable_property_test.ts",
+    testName: "while it repacks",
+  },
+  /** A range that is hidden during a compaction comes back in the output of that compaction. */
+  compaction_revives_range: {
+    changes: [{ file: "storage/maintenance.ts", find: "isFlush ? [] : written", put: "[]" }],
+    test: RANGE_TEST,
+    testName: "equals a map",
+  },
+  /** The cache of values still has the keys of a range after the flush that hides it. */
+  cache_revives_range: {
+    changes: [{ file: ENTRIES, find: "if (hidden.length > 0) this.#values", put: "if (false) this.#values" }],
+    test: RANGE_TEST,
+    testName: "equals a map",
+  },
+  /** A start forgets the hidden ranges. */
+  restart_revives_range: {
+    changes: [{
+      file: "storage/recovery/opening.ts",
+      find: "new Levels(mended.levels, hidden)",
+      put: "new Levels(mended.levels)",
+    }],
+    test: RANGE_TEST,
+    testName: "equals a map",
+  },
+  /** A range is hidden in the tables before its memtable is flushed, so a crash keeps half of a removal. */
+  range_hidden_before_flush: {
+    changes: [{
+      file: ENTRIES,
+      find: 'mark("entries: range hidden");',
+      put: "this.levels = this.levels.hiding([range], this.levels.all);",
+    }],
+    test: RANGE_TEST,
+    testName: "equals a map",
+  },
   write_into_gap_missed: {
     changes: [{ file: ENTRIES, find: "if (value !== undefined) this.#gaps.onSet(key);", put: "" }],
     test: "tests/storage/gaps_test.ts",
@@ -273,8 +312,8 @@ export const STORAGE_BUGS = {
   reverse_page_skips_key: {
     changes: [{
       file: "storage/backwards.ts",
-      find: "let source = merged(open(start));",
-      put: "let source = merged(open(start)); source.next();",
+      find: "let source = mergeDescending(open(start));",
+      put: "let source = mergeDescending(open(start)); source.next();",
     }],
     draw: { scans: true, moves: true },
     judge: "simulator",

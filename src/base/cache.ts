@@ -69,6 +69,13 @@ export class Cache<K, V> {
     this.#youngBytes = 0;
   }
 
+  /** Removes the values whose keys pass a test. */
+  deleteIf(isMeant: (key: K) => boolean): void {
+    for (const generation of [this.#young, this.#old]) {
+      for (const key of generation.keys()) if (isMeant(key)) this.delete(key);
+    }
+  }
+
   /** Removes a value. */
   delete(key: K): void {
     const young = this.#young.get(key);

@@ -8,7 +8,7 @@
 import { assert } from "../base/assert.ts";
 import type { ByteString } from "../base/bytes.ts";
 import type { EntryPage, EntryRange, StoreWrite } from "../ports.ts";
-import type { Descending } from "./cursor.ts";
+import { type Descending, mergeDescending } from "./cursor.ts";
 import { DELETED } from "./deleted.ts";
 import { type Gaps, ReverseGapScan } from "./gaps.ts";
 
@@ -24,12 +24,12 @@ export function readPageBackwards(
   let bytes = 0;
   const start = gaps.skipBack(end);
   const gapScan = new ReverseGapScan(gaps, start);
-  let source = merged(open(start));
+  let source = mergeDescending(open(start));
   for (let entry = source.next().value; entry && entry.key >= begin; entry = source.next().value) {
     const { key, value } = entry;
     if (value === DELETED) {
       const next = gapScan.pass(key);
-      if (next < key) source = merged(open(next));
+      if (next < key) source = mergeDescending(open(next));
       continue;
     }
     bytes += key.length + value.length;
@@ -40,20 +40,4 @@ export function readPageBackwards(
     gapScan.endAt(key);
   }
   return { entries, more: false };
-}
-
-/** Merges descending sources into one. If several sources have the same key, the first source wins. */
-function* merged(sources: readonly Descending[]): Descending {
-  const heads = sources.map((source) => source.next().value);
-  for (;;) {
-    let greatest: StoreWrite | undefined;
-    for (const head of heads) {
-      if (head && (greatest === undefined || head.key > greatest.key)) greatest = head;
-    }
-    if (greatest === undefined) return;
-    yield greatest;
-    for (let i = 0; i < heads.length; i++) {
-      if (heads[i]?.key === greatest.key) heads[i] = sources[i]!.next().value;
-    }
-  }
 }

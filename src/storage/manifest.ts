@@ -4,8 +4,10 @@
  * @module
  */
 import { mark } from "../base/mark.ts";
-import type { Disk } from "../ports.ts";
+import type { Disk, KeyRange } from "../ports.ts";
 import { CorruptionError, type Damage } from "./corruption.ts";
+import type { Ranges } from "./hidden_ranges.ts";
+import type { HiddenRanges, Levels } from "./levels/levels.ts";
 import { readSealed, writeSealed } from "./sealed_file.ts";
 import type { Table } from "./table/table.ts";
 
@@ -18,6 +20,11 @@ export const MANIFEST = "manifest";
  * keys that have moved to other replicas. Format 3 lacks `tag`.
  */
 const FORMAT = 4;
+/** The format of a manifest with `hidden`. A build that ignored this field would show removed keys again. */
+const HIDDEN_FORMAT = 5;
+
+/** Hidden ranges have no fixed limit, so the manifest may be larger than other sealed files. */
+const BYTES_MAX = 256 * 1024 * 1024;
 
 /** Describes the store: its tables, and the WAL frames that were written after them. */
 export interface Manifest {
@@ -28,6 +35,8 @@ export interface Manifest {
    * that does not know the field has opened the directory. Numbers as keys would make V8 keep a slot for every lower one.
    */
   readonly checksums?: Readonly<Record<string, number>> | undefined;
+  /** Absent if no table has hidden ranges. */
+  readonly hidden?: HiddenRanges | undefined;
   /** The first segment that recovery reads. */
   readonly segment: number;
   /** Sequence number of the first frame in `segment`. */
@@ -72,22 +81,24 @@ export interface ScrubPosition {
 /** Reads the manifest of a directory; undefined if the directory has no manifest. */
 export async function readManifest(disk: Disk, names: readonly string[]): Promise<Manifest | undefined> {
   if (!names.includes(MANIFEST)) return undefined;
-  const result = await readSealed(disk, MANIFEST, "manifest", FORMAT);
+  const result = await readSealed(disk, MANIFEST, "manifest", HIDDEN_FORMAT, BYTES_MAX);
   if (!result.ok) {
     mark("manifest: corruption found");
     throw new CorruptionError(result.failure);
   }
   const { tables = [], checkpoint, segment, sequence, applied, started, tag, last, size, end } = result.value;
+  const { hidden } = result.value;
   if (
     isTableList(tables) && isOptionalCount(checkpoint) && isCount(segment) && isCount(sequence) &&
     isCount(applied) && typeof started === "boolean" && isOptionalCount(last) && isOptionalCount(size) &&
-    isOptionalCount(tag) && isOptionalCount(end)
+    isOptionalCount(tag) && isOptionalCount(end) && isOptionalHidden(hidden)
   ) {
     const scrub = parseScrubPosition(result.value.scrub);
     const checksums = Object(result.value.checksums);
     return {
       tables,
       checksums,
+      hidden,
       checkpoint,
       segment,
       sequence,
@@ -109,10 +120,13 @@ export async function readManifest(disk: Disk, names: readonly string[]): Promis
 }
 
 /** The fields of a manifest that name the tables of these levels. */
-export function namingTables(levels: readonly (readonly Table[])[]): Pick<Manifest, "tables" | "checksums"> {
+export function namingTables(
+  { levels, all, hidden, withHidden }: Levels,
+): Pick<Manifest, "tables" | "checksums" | "hidden"> {
   return {
     tables: levels.map((tables) => tables.map(({ number }) => number)),
-    checksums: Object.fromEntries(levels.flat().map(({ name, checksum }) => [name, checksum])),
+    checksums: Object.fromEntries(all.map(({ name, checksum }) => [name, checksum])),
+    hidden: withHidden.length === 0 ? undefined : hidden,
   };
 }
 
@@ -136,7 +150,8 @@ export function findForeignTables(
 
 /** Replaces the manifest durably. */
 export async function writeManifest(disk: Disk, manifest: Manifest): Promise<void> {
-  await writeSealed(disk, MANIFEST, "manifest", { ...manifest }, FORMAT);
+  const format = manifest.hidden === undefined ? FORMAT : HIDDEN_FORMAT;
+  await writeSealed(disk, MANIFEST, "manifest", { ...manifest }, format);
 }
 
 /**
@@ -151,6 +166,21 @@ function parseScrubPosition(value: unknown): ScrubPosition | undefined {
 
 function isTableList(value: unknown): value is number[][] {
   return Array.isArray(value) && value.every((level) => Array.isArray(level) && level.every(isCount));
+}
+
+function isOptionalHidden(value: unknown): value is HiddenRanges | undefined {
+  if (value === undefined) return true;
+  return typeof value === "object" && value !== null && Object.values(value).every(isRanges);
+}
+
+function isRanges(value: unknown): value is Ranges {
+  if (!Array.isArray(value) || !value.every(isRange)) return false;
+  return value.every(({ begin }, index) => index === 0 || value[index - 1]!.end < begin);
+}
+
+function isRange(value: unknown): value is KeyRange {
+  const { begin, end }: Record<string, unknown> = Object(value);
+  return typeof begin === "string" && typeof end === "string" && begin < end;
 }
 
 function isOptionalCount(value: unknown): value is number | undefined {

@@ -71,10 +71,11 @@ export async function readSealed(
   file: string,
   kind: string,
   formatMax?: number,
+  bytesMax = BYTES_MAX,
 ): Promise<Result<Readonly<Record<string, unknown>>, Damage>> {
   const handle = await disk.open(file);
   try {
-    return unseal(file, kind, await readAll(handle, BYTES_MAX + 1), formatMax);
+    return unseal(file, kind, await readAll(handle, bytesMax + 1), formatMax, bytesMax);
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error;
     // The file is unreadable. The failure is returned, because the caller may have a second copy.

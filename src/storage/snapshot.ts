@@ -8,18 +8,17 @@
  */
 import { assert } from "../base/assert.ts";
 import type { ByteString } from "../base/bytes.ts";
-import type { EntryPage, EntryRange, StoreSnapshot } from "../ports.ts";
-import { type Cursor, MergeCursor, readPage } from "./cursor.ts";
+import type { EntryPage, EntryRange, KeyRange, StoreSnapshot } from "../ports.ts";
+import { FilterCursor, MergeCursor, readPage } from "./cursor.ts";
 import { DELETED } from "./deleted.ts";
-import type { Levels } from "./levels/levels.ts";
 import { Memtable } from "./memtable.ts";
+import type { OlderEntries } from "./older_entries.ts";
 import type { ReadCounters, Table } from "./table/table.ts";
 
 /** The sources of a snapshot, the newest first. */
 export interface SnapshotSources {
   readonly memtable: Memtable;
-  readonly frozen: Memtable | undefined;
-  readonly levels: Levels;
+  readonly older: OlderEntries;
 }
 
 /** A read-only view of the entries at one point in time. */
@@ -43,6 +42,15 @@ export class Snapshot implements StoreSnapshot {
     this.#changed.set(key, value ?? DELETED, value === undefined);
   }
 
+  /** Keeps the values of a range that `memtable` is about to drop. */
+  keepRange(memtable: Memtable, { begin, end }: KeyRange): void {
+    if (memtable !== this.#sources.memtable) return;
+    for (const cursor = memtable.from(begin); cursor.key !== undefined && cursor.key < end; cursor.next()) {
+      this.keep(memtable, cursor.key);
+      this.forget(memtable, cursor.key);
+    }
+  }
+
   /**
    * Called when `memtable` drops a key. Forgets the key if it came after the snapshot. Why: otherwise each
    * short-lived key would stay in memory until the snapshot ends.
@@ -58,29 +66,28 @@ export class Snapshot implements StoreSnapshot {
 
   /** Whether the snapshot reads this table. */
   uses(table: Table): boolean {
-    return this.#sources.levels.all.includes(table);
+    return this.#sources.older.levels.all.includes(table);
   }
 
   /** See `StoreReader`. Throws `CorruptionError`. */
   get(key: ByteString): Uint8Array | undefined {
-    const { memtable, frozen, levels } = this.#sources;
+    const { memtable, older } = this.#sources;
     const changed = this.#changed;
     const newest = changed.isNew(key) ? undefined : changed.get(key) ?? memtable.get(key);
-    const value = newest ?? frozen?.get(key) ?? levels.get(key, this.#counters);
+    const value = newest ?? older.get(key, () => older.levels.get(key, this.#counters));
     return value === DELETED ? undefined : value;
   }
 
   /** See `StoreReader`. Throws `CorruptionError`. */
   scan(range: EntryRange): EntryPage {
     assert(!range.isReverse, "a snapshot is read only forwards");
-    const { memtable, frozen, levels } = this.#sources;
+    const { memtable, older } = this.#sources;
     const { begin } = range;
     const changed = this.#changed;
     const cursor = new MergeCursor([
       new FilterCursor(changed.from(begin), (key) => !changed.isNew(key)),
       new FilterCursor(memtable.from(begin), (key) => !changed.has(key)),
-      ...(frozen === undefined ? [] : [frozen.from(begin)]),
-      ...levels.from(begin),
+      ...older.from(begin),
     ]);
     return readPage(cursor, range);
   }
@@ -88,34 +95,5 @@ export class Snapshot implements StoreSnapshot {
   /** See `StoreSnapshot`. */
   end(): void {
     this.#onEnd();
-  }
-}
-
-/** The entries of a cursor for which `isShown` is true. */
-class FilterCursor implements Cursor {
-  readonly #cursor: Cursor;
-  readonly #isShown: (key: ByteString) => boolean;
-
-  constructor(cursor: Cursor, isShown: (key: ByteString) => boolean) {
-    this.#cursor = cursor;
-    this.#isShown = isShown;
-    this.#skip();
-  }
-
-  get key(): ByteString | undefined {
-    return this.#cursor.key;
-  }
-
-  get value(): Uint8Array {
-    return this.#cursor.value;
-  }
-
-  next(): void {
-    this.#cursor.next();
-    this.#skip();
-  }
-
-  #skip(): void {
-    while (this.#cursor.key !== undefined && !this.#isShown(this.#cursor.key)) this.#cursor.next();
   }
 }

@@ -41,6 +41,22 @@ export class SortedRows {
     if (run.length === 0) this.#runs.splice(this.#run, 1);
   }
 
+  /** Removes the rows between two positions, and returns them. Requires: `from` is not after `to`. */
+  cut(from: IsBelow, to: IsBelow): number[] {
+    this.#seek(from);
+    const first = { run: this.#run, at: this.#at };
+    this.#seek(to);
+    const runs = this.#runs.slice(first.run, this.#run + 1);
+    const rows: number[] = [];
+    for (const run of runs) {
+      const begin = run === runs[0] ? first.at : 0;
+      const end = run === runs.at(-1) ? this.#at : run.length;
+      rows.push(...run.splice(begin, end - begin));
+    }
+    this.#runs.splice(first.run, runs.length, ...runs.filter((run) => run.length > 0));
+    return rows;
+  }
+
   /** Replaces each row, in order, with its new number. */
   renumber(newRow: (row: number) => number): void {
     for (const run of this.#runs) {

@@ -93,6 +93,13 @@ export class StageDisk implements Store {
       this.#change(key, value);
       return old;
     },
+    removeRange: ({ begin, end }) => {
+      const keys = [...this.entries.keys()].filter((key) => key >= begin && key < end);
+      for (const key of keys) {
+        if (!this.#durable.has(key)) this.#durable.set(key, this.entries.get(key));
+        this.#put(key, undefined);
+      }
+    },
     beforeFreeze: (owner, complete) => void this.#owners.set(owner, complete),
     ensureFlushed: (owner) => {
       if (this.#owners.has(owner) && !this.isHeld && this.roomBytes > 0) this.flushMemtable();

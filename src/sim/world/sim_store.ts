@@ -100,6 +100,10 @@ export class SimStore implements Store {
         this.#model?.onReplaced(key, value);
         return old;
       },
+      removeRange: (range) => {
+        reader.removeRange(range);
+        this.#model?.onRangeRemoved(range);
+      },
       beforeFreeze: (owner, complete) => {
         this.#hasWork = true;
         this.#unlogged.beforeFreeze(owner, complete);

@@ -1,7 +1,7 @@
 /**
  * Replaces damaged tables when a store is opened.
  *
- * The entries of intact blocks are written to a new table. The keys of a damaged block are lost. Without a
+ * The visible entries of intact blocks are written to a new table. The keys of a damaged block are lost. Without a
  * readable index, all later keys of the table are lost too. The caller decides whether the store can be used
  * without the lost keys.
  *
@@ -13,9 +13,11 @@ import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import type { Disk, DiskFile, KeyRange } from "../../ports.ts";
 import { CorruptionError } from "../corruption.ts";
-import { type Cursor, MergeCursor } from "../cursor.ts";
+import { type Cursor, FilterCursor, MergeCursor } from "../cursor.ts";
 import { DELETED } from "../deleted.ts";
 import { FILE_HEADER_BYTES } from "../file_header.ts";
+import { areAllHidden, isHidden, NO_RANGES, type Ranges } from "../hidden_ranges.ts";
+import type { HiddenRanges } from "../levels/levels.ts";
 import { writeTables } from "../levels/write_tables.ts";
 import { Block, BLOCK_HEADER_BYTES, type BlockCursor, type BlockHandle, checkBlock } from "../table/block.ts";
 import { Table } from "../table/table.ts";
@@ -44,6 +46,7 @@ export interface MendingOptions {
    * The tables that are known to be damaged. Other tables are checked only at the start and end of the file.
    */
   readonly damaged: readonly string[];
+  readonly hidden: HiddenRanges;
   open(number: number): Promise<Table>;
   nextNumber(): number;
 }
@@ -81,7 +84,10 @@ export async function openMended(
       };
       const found: Intact[] = [];
       for (const number of tables.slice(begin, end) as number[]) {
-        found.push(await findLasting(options.disk, number, bounds));
+        const intact = await findLasting(options.disk, number, bounds);
+        // Hidden keys are not lost: they are hidden in all older tables too.
+        const hidden = hiddenIn(number, options);
+        found.push({ ...intact, lost: intact.lost.filter((range) => !areAllHidden(hidden, range)) });
       }
       lost.push(...found.flatMap((each) => each.lost));
       damages.push(...found.map(({ damage }) => damage));
@@ -90,6 +96,10 @@ export async function openMended(
     }
   }
   return { levels: levels as Table[][], lost, damages };
+}
+
+function hiddenIn(number: number, { hidden }: MendingOptions): Ranges {
+  return hidden[tableName(number)] ?? NO_RANGES;
 }
 
 async function openIntact(number: number, { damaged, open }: MendingOptions): Promise<Table | number> {
@@ -235,17 +245,21 @@ async function indexOf(
 async function rewrite(
   found: readonly Intact[],
   older: readonly Table[],
-  { disk, bitsPerKey, nextNumber, open }: MendingOptions,
+  mending: MendingOptions,
 ): Promise<Table[]> {
+  const { disk, bitsPerKey, nextNumber, open } = mending;
   const files: DiskFile[] = [];
   try {
     const intact: Cursor[] = [];
     for (const { number, handles } of found) {
       const file = await disk.open(tableName(number));
       files.push(file);
-      intact.push(
-        new PlacesCursor(handles, ({ offset, length }) => new Block(readPart(file, offset, length))),
+      const all = new PlacesCursor(
+        handles,
+        ({ offset, length }) => new Block(readPart(file, offset, length)),
       );
+      const ranges = hiddenIn(number, mending);
+      intact.push(new FilterCursor(all, (key) => !isHidden(ranges, key)));
     }
     const lost = found.flatMap((each) => each.lost);
     const hidden = lost.flatMap((range) => older.map((table) => new HidingCursor(table, range)));

@@ -90,7 +90,7 @@ export async function openDirectory(options: OpeningOptions): Promise<Opened> {
       derive,
       log,
       onFull: (applied) => spill.write(applied),
-      openTables: (_, numbers) => openTables(entries, numbers, options, spill),
+      openTables: (_, manifest) => openTables(entries, manifest, options, spill),
     });
     // Remove the tables that a crash has left only now that the manifest is known to fit the other files. If it came
     // from another directory, these tables would be the replica's data.
@@ -106,7 +106,7 @@ export async function openDirectory(options: OpeningOptions): Promise<Opened> {
     const { sequence, nextSegment: segment, segments, manifest: before } = recovered;
     const freeSegments = [...await removeLeftovers(disk, recovered)];
     const manifest: Manifest = {
-      ...namingTables(entries.levels.levels),
+      ...namingTables(entries.levels),
       segment,
       sequence,
       applied: sequence - 1,
@@ -133,20 +133,21 @@ export async function openDirectory(options: OpeningOptions): Promise<Opened> {
 /** Opens the tables of each level, and replaces damaged ones. Removes free segments if the disk is full. */
 async function openTables(
   entries: Entries,
-  numbers: Manifest["tables"],
+  { tables, hidden = {} }: Manifest,
   { disk, bitsPerKey, damaged = [] }: OpeningOptions,
   spill: Spill,
 ): Promise<Mended> {
   for (;;) {
     try {
-      const mended = await openMended(numbers, {
+      const mended = await openMended(tables, {
         disk,
         bitsPerKey,
         damaged,
+        hidden,
         open: (number) => Table.open(disk, number, entries.caches),
         nextNumber: () => spill.nextTable++,
       });
-      entries.levels = new Levels(mended.levels);
+      entries.levels = new Levels(mended.levels, hidden);
       return mended;
     } catch (error) {
       if (!(error instanceof DiskFullError) || !await spill.makeRoom()) throw error;

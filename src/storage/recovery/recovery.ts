@@ -50,7 +50,7 @@ export interface RecoveryOptions {
   /** Opens the tables of each level, and adds them to `entries`. */
   readonly openTables?: (
     entries: Entries,
-    numbers: Manifest["tables"],
+    manifest: Manifest,
   ) => Promise<Pick<Mended, "lost" | "damages">>;
 }
 
@@ -70,7 +70,7 @@ export async function recover(
   }
   const missingTable = manifest.tables.flat().find((number) => !names.includes(tableName(number)));
   if (missingTable !== undefined) throw missingFile(tableName(missingTable));
-  const { lost, damages } = await openTables(entries, manifest.tables);
+  const { lost, damages } = await openTables(entries, manifest);
   const [foreign] = findForeignTables(manifest, entries.levels.all);
   if (foreign !== undefined) throw new CorruptionError(foreign);
   const { checkpoint } = manifest;
@@ -103,9 +103,9 @@ export async function recover(
 
 /** Returns a function that opens all tables and throws on finding damage. */
 function openAll(disk: Disk): NonNullable<RecoveryOptions["openTables"]> {
-  return async (entries, numbers) => {
+  return async (entries, { tables: numbers, hidden }) => {
     const tables = await entries.open(disk, numbers.flat());
-    entries.levels = new Levels(numbers.map((level) => tables.splice(0, level.length)));
+    entries.levels = new Levels(numbers.map((level) => tables.splice(0, level.length)), hidden);
     return INTACT;
   };
 }
