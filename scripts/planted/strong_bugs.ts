@@ -313,8 +313,8 @@ export const STRONG_BUGS = {
   flush_without_applied_record: {
     changes: [{
       file: "replica/strong/state/applied_state.ts",
-      find: "this.#store.beforeFreeze = () => this.#writeState();",
-      put: "",
+      find: "      this.#writeState();\n      if (this.#awaitedFreezes",
+      put: "      if (this.#awaitedFreezes",
     }],
     draw: STRONG,
     test: "tests/replica/strong/state/applied_state_test.ts",

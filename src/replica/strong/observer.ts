@@ -4,11 +4,13 @@ import type { Raft } from "../../consensus/raft.ts";
 import type { RaftObserver } from "../../consensus/raft_options.ts";
 import type { Command, CommandResult } from "../../messages/command.ts";
 import type { GroupBody } from "../../messages/group.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
 import type { MemberIdentity } from "./identity.ts";
 import type { AppliedState } from "./state/applied_state.ts";
 
 /** The parts of a member that an observer may read. */
 export interface ObservedMember {
+  readonly keyspace: Keyspace;
   readonly identity: MemberIdentity;
   readonly applied: AppliedState;
   readonly isReplacing: boolean;

@@ -5,6 +5,8 @@
  */
 import type { CommandResult, StoredValue } from "../../messages/command.ts";
 import type { WireKey } from "../../protocol/request.ts";
+import { Totals } from "../../replica/strong/state/totals.ts";
+import { hashedKey } from "../../replica/strong/state/values.ts";
 import type { Watched } from "./watched.ts";
 
 /** All keys are compared once in this many entries, or in as many entries as there are keys if that is more. */
@@ -50,6 +52,27 @@ export class ReplayWatch {
     this.#compared = state;
     this.#dueIndex = index + Math.max(ENTRIES_PER_COMPARISON, keys.length);
     this.#compare(index, keys);
+    this.#recountSpans(index, keys);
+  }
+
+  /** Compares the totals of each measured span with those of the replayed values in its range. */
+  #recountSpans(index: number, keys: readonly WireKey[]): void {
+    const { member: { applied: { state }, keyspace }, group: { replay }, isDamaged, report } = this.#watched;
+    // A state of the previous release has no spans.
+    if (isDamaged() || state.spans === undefined) return;
+    const spans = state.spans.list().map((span) => ({ ...span, recount: new Totals() }));
+    for (const key of keys) {
+      const stored = replay.valueAt(index, key);
+      const parsed = keyspace.parseKey(key);
+      if (stored === undefined || !parsed.ok) continue;
+      const hashed = hashedKey(keyspace, keyspace.storeKey(parsed.value));
+      const { recount } = spans.find(({ end }) => hashed.storeKey < end)!;
+      recount.replace(hashed, undefined, { ...stored, hash: undefined });
+    }
+    const wrong = spans.find(({ totals, recount }) => totals !== undefined && !isSameTotals(totals, recount));
+    if (wrong !== undefined) {
+      report("spans equal a recount", `entry ${index}, from ${JSON.stringify(wrong.begin)}`);
+    }
   }
 
   #compare(index: number, keys: readonly WireKey[]): void {
@@ -71,6 +94,10 @@ export class ReplayWatch {
       report("the states at one entry have one hash", `entry ${index}`);
     }
   }
+}
+
+function isSameTotals(one: Totals, other: Totals): boolean {
+  return one.equals(other) && one.bytes === other.bytes && one.expiringCount === other.expiringCount;
 }
 
 function isMetIn(outcome: CommandResult | undefined): boolean {

@@ -5,6 +5,7 @@
  */
 import type { ByteString } from "../../../base/bytes.ts";
 import type { StoredValue } from "../../../messages/command.ts";
+import type { KeyRange } from "../../../ports.ts";
 import type { WireKey } from "../../../protocol/request.ts";
 
 /** The maximum number of slots. */
@@ -63,6 +64,12 @@ export class KeySlots {
     this.#old.slots.delete(key);
     this.#old.memoryBytes -= memoryOfSlot(key, old);
     return this.#insert(key, old);
+  }
+
+  /** The slots of a range of store keys. Looks at all slots. */
+  within({ begin, end }: KeyRange): KeySlot[] {
+    const all = [...this.#young.slots.values(), ...this.#old.slots.values()];
+    return all.filter(({ storeKey }) => begin <= storeKey && storeKey < end);
   }
 
   /** Adds a slot whose value is not read yet. Requires: the key has no slot. */

@@ -1,0 +1,326 @@
+/**
+ * Divides the keys of a strong keyspace into *spans* of a few hundred neighbours, and keeps the totals of each span. The
+ * totals of a range are then those of the spans inside it, plus those of its two *edges*, which are read from the store.
+ *
+ * ```
+ * spans   [ 512 keys )[ 730 keys )[ 512 keys )[ unmeasured      )[ 90 keys )
+ * range         [edge)[   summed, not read   )[edge)
+ * ```
+ *
+ * A span without totals is *unmeasured*. After a start, one unmeasured span has all keys. A span that has grown too large
+ * drops its totals too. Ticks read these spans page by page, and each page becomes a span. Keys that arrive in
+ * ascending order, like those of a snapshot, begin new spans without being read.
+ *
+ * Spans are not stored, and each member has its own. They decide how long a sum takes, but never its result.
+ * @module
+ */
+import type { ByteString } from "../../../base/bytes.ts";
+import { mark } from "../../../base/mark.ts";
+import { endOf } from "../../../placement/store_pages.ts";
+import type { KeyRange, StoreReader, StoreWrite } from "../../../ports.ts";
+import type { HashedValue } from "./key_slots.ts";
+import { type HashedKey, Totals } from "./totals.ts";
+
+/** The number of keys at which a span is full. */
+export const SPAN_KEYS = 512;
+
+/** Reading this many bytes of values costs as much as reading one more key. A span's size is limited accordingly. */
+const BYTES_PER_KEY = 512;
+
+/** A span drops its totals when it is this many times as large as a full one. */
+const GROWTH_MAX = 4;
+
+/** In each turn of the event loop, sums may read this many full spans. */
+const TURN_SPANS = 8;
+
+/** A page ends after this many deleted keys for each value that it may have. Skipping one is cheaper than reading one. */
+const PASSED_PER_KEY = 4;
+
+const NO_KEY = "" as ByteString;
+
+/** The keys from `begin` up to the beginning of the next span. */
+interface Span {
+  readonly begin: ByteString;
+  /** Undefined while the span is unmeasured. */
+  totals: Totals | undefined;
+  /** With `totals`: no key of the span is greater. */
+  last: ByteString;
+}
+
+export interface HashedEntry {
+  readonly key: HashedKey;
+  readonly value: HashedValue;
+}
+
+/** The values from `begin` up to `end`, as read from the store. */
+interface Page extends KeyRange {
+  readonly entries: readonly HashedEntry[];
+}
+
+/** The totals of a range, and the parts of it that were read. */
+interface Sum {
+  readonly totals: Totals;
+  readonly edges: readonly Page[];
+}
+
+/** Requires: the ranges that are passed to the methods are empty, or lie within the keyspace. */
+export class KeySpans {
+  readonly #store: StoreReader;
+  readonly #range: KeyRange;
+  readonly #decode: (entry: StoreWrite) => HashedEntry;
+  readonly #spanKeys: number;
+  /** In key order. The first span begins with the keyspace. */
+  #spans: Span[];
+  /** The span that was found last, which is likely to have the next key too. */
+  #foundIndex = 0;
+  #unmeasuredCount = 0;
+  /** The number of changes since the last merge that may have left a small span. */
+  #shrinkCount = 0;
+  /** What sums have read in this turn, in keys. */
+  #turnCost = 0;
+  /** Whether a sum has been put off since the last tick. */
+  #isAwaited = false;
+
+  /** Requires: `range` has no keys in the store, unless `forget` is called. */
+  constructor(options: {
+    readonly store: StoreReader;
+    readonly range: KeyRange;
+    readonly decode: (entry: StoreWrite) => HashedEntry;
+    readonly spanKeys: number;
+  }) {
+    this.#store = options.store;
+    this.#range = options.range;
+    this.#decode = options.decode;
+    this.#spanKeys = options.spanKeys;
+    this.#spans = [emptySpan(options.range.begin)];
+  }
+
+  get isMeasured(): boolean {
+    return this.#unmeasuredCount === 0;
+  }
+
+  /** Whether `tick` has something to do. */
+  get hasWork(): boolean {
+    return !this.isMeasured || this.#isMergeDue;
+  }
+
+  /** A merge looks at all spans, so it waits for a number of changes that grows with them. */
+  get #isMergeDue(): boolean {
+    return this.#spans.length > 1 && 4 * this.#shrinkCount > this.#spans.length;
+  }
+
+  /** The range and the totals of each span, for checks. */
+  list(): (KeyRange & { readonly totals: Totals | undefined })[] {
+    return this.#spans.map(({ begin, totals }, index) => ({ begin, end: this.#endOf(index), totals }));
+  }
+
+  /** Drops all totals, because the store has values that were never counted. */
+  forget(): void {
+    this.#spans = [{ begin: this.#range.begin, totals: undefined, last: NO_KEY }];
+    this.#unmeasuredCount = 1;
+  }
+
+  /** Counts the write of a key. */
+  replace(key: HashedKey, old: HashedValue | undefined, next: HashedValue | undefined): void {
+    const { storeKey } = key;
+    const index = this.#indexOf(storeKey);
+    let span = this.#spans[index]!;
+    if (span.totals === undefined) return;
+    if (next === undefined || next.value.length < (old?.value.length ?? 0)) this.#shrinkCount++;
+    if (next !== undefined && storeKey > span.last) {
+      const { count, bytes } = span.totals;
+      if (count > 0 && !this.#fits(count + 1, bytes + key.bytes + next.value.length)) {
+        span = emptySpan(storeKey);
+        this.#spans.splice(index + 1, 0, span);
+      }
+      span.last = storeKey;
+    }
+    const totals = span.totals!;
+    totals.replace(key, old, next);
+    if (totals.count > 1 && !this.#fits(totals.count / GROWTH_MAX, totals.bytes / GROWTH_MAX)) {
+      mark("spans: a span has grown too large");
+      this.#dropTotals(span);
+    }
+  }
+
+  /** The totals of a range. Reads whatever is unmeasured in it, however long that takes. */
+  sum(range: KeyRange): Totals {
+    return this.#sum(range, Infinity)!.totals;
+  }
+
+  /** Like `sum`, but returns undefined if that is too much for this turn. Calls in later turns continue the work. */
+  trySum(range: KeyRange): Totals | undefined {
+    return this.#sum(range, TURN_SPANS * this.#spanKeys)?.totals;
+  }
+
+  /**
+   * Counts the removal of a range. Returns its totals, and those of its keys that had to be read. Requires: the store
+   * still has the range.
+   */
+  remove(range: KeyRange): { readonly totals: Totals; readonly readKeys: readonly ByteString[] } {
+    const { totals, edges } = this.#sum(range, Infinity)!;
+    for (const { begin, entries } of edges) {
+      const edgeTotals = this.#spans[this.#indexOf(begin)]!.totals;
+      for (const { key, value } of entries) edgeTotals?.replace(key, value, undefined);
+    }
+    let first = this.#indexOf(range.begin);
+    if (this.#spans[first]!.begin < range.begin) first++;
+    const end = range.end < this.#range.end ? this.#indexOf(range.end) : this.#spans.length;
+    if (first < end) this.#spans.splice(first, end - first, emptySpan(this.#spans[first]!.begin));
+    this.#shrinkCount += totals.count;
+    return { totals, readKeys: edges.flatMap(({ entries }) => entries.map(({ key }) => key.storeKey)) };
+  }
+
+  /** Whether removing so many values takes longer than a turn may, if no span is measured. */
+  isLarge({ count, bytes }: Totals): boolean {
+    return !this.#fits(count / TURN_SPANS, bytes / TURN_SPANS);
+  }
+
+  endTurn(): void {
+    this.#turnCost = 0;
+  }
+
+  /** Measures up to `pageCount` pages, or fewer if their values are large, and merges small spans. */
+  tick(pageCount: number): void {
+    for (let cost = 0; cost < pageCount * SPAN_KEYS && !this.isMeasured;) {
+      const index = this.#spans.findIndex(({ totals }) => totals === undefined);
+      const page = this.#read({ begin: this.#spans[index]!.begin, end: this.#endOf(index) }, SPAN_KEYS);
+      this.#keep(page);
+      cost += Math.max(SPAN_KEYS, costOf(page));
+    }
+    // Do not merge while a sum waits. Its progress through deleted keys consists of empty spans, and a merge could join
+    // them to the span before its range, which would make it start over.
+    if (this.#isMergeDue && !this.#isAwaited) this.#merge();
+    this.#isAwaited = false;
+  }
+
+  /** Returns undefined if a read is needed after the reads of this turn have reached `costMax`. */
+  #sum(range: KeyRange, costMax: number): Sum | undefined {
+    const totals = new Totals();
+    const edges: Page[] = [];
+    let { begin } = range;
+    for (let index = this.#indexOf(begin); begin < range.end;) {
+      const span = this.#spans[index]!;
+      const spanEnd = this.#endOf(index);
+      const end = spanEnd < range.end ? spanEnd : range.end;
+      const isWhole = begin === span.begin && end === spanEnd;
+      if (isWhole && span.totals !== undefined) totals.add(span.totals);
+      else if (this.#turnCost >= costMax) {
+        mark("spans: a sum waits for the next turn");
+        this.#isAwaited = true;
+        return undefined;
+      } else {
+        const keysMax = GROWTH_MAX * this.#spanKeys;
+        const page = this.#read({ begin, end }, keysMax);
+        // A page that ends early has reached one of its limits, perhaps that for deleted keys, which cost time too.
+        this.#turnCost += Math.max(costOf(page), page.end < end ? keysMax : 1);
+        // Keep an edge too if it has used up the turn. Otherwise the sum would read this edge in every turn, and never
+        // get beyond it.
+        if (isWhole || page.end < end || this.#turnCost >= costMax) {
+          this.#keep(page);
+          index = this.#indexOf(begin);
+          continue;
+        }
+        for (const { key, value } of page.entries) totals.replace(key, undefined, value);
+        edges.push(page);
+      }
+      begin = end;
+      index++;
+    }
+    return { totals, edges };
+  }
+
+  /** Reads from the beginning of a range, as much as `keysMax` small values cost. */
+  #read({ begin, end }: KeyRange, keysMax: number): Page {
+    const page = this.#store.scan({
+      begin,
+      end,
+      countMax: keysMax,
+      bytesMax: keysMax * BYTES_PER_KEY,
+      passedMax: keysMax * PASSED_PER_KEY,
+      mayShare: true,
+    });
+    return { begin, end: endOf(page, end), entries: page.entries.map(this.#decode) };
+  }
+
+  /** Makes measured spans of a page. The rest of its span becomes unmeasured. Requires: the page lies in one span. */
+  #keep({ begin, end, entries }: Page): void {
+    if (begin === end) return;
+    this.#cut(begin);
+    if (end < this.#range.end) this.#cut(end);
+    const index = this.#indexOf(begin);
+    if (this.#spans[index]!.totals === undefined) this.#unmeasuredCount--;
+    this.#spans[index] = emptySpan(begin);
+    for (const { key, value } of entries) this.replace(key, undefined, value);
+    this.#shrinkCount++;
+  }
+
+  /** Makes a span begin at this key. If that divides a span, both parts are unmeasured. */
+  #cut(key: ByteString): void {
+    const index = this.#indexOf(key);
+    const span = this.#spans[index]!;
+    if (span.begin === key) return;
+    this.#dropTotals(span);
+    this.#spans.splice(index + 1, 0, { begin: key, totals: undefined, last: NO_KEY });
+    this.#unmeasuredCount++;
+  }
+
+  #dropTotals(span: Span): void {
+    if (span.totals !== undefined) this.#unmeasuredCount++;
+    span.totals = undefined;
+  }
+
+  /** Joins the neighbours that fit into one span, and those that are both unmeasured. */
+  #merge(): void {
+    const merged: Span[] = [];
+    for (const span of this.#spans) {
+      const before = merged.at(-1);
+      if (before === undefined || !this.#mayJoin(before.totals, span.totals)) merged.push(span);
+      else if (span.totals === undefined) this.#unmeasuredCount--;
+      else {
+        before.totals!.add(span.totals);
+        if (span.totals.count > 0) before.last = span.last;
+      }
+    }
+    this.#spans = merged;
+    this.#shrinkCount = 0;
+  }
+
+  #mayJoin(one: Totals | undefined, other: Totals | undefined): boolean {
+    if (one === undefined || other === undefined) return one === other;
+    if (one.count === 0 || other.count === 0) return true;
+    return this.#fits(one.count + other.count, one.bytes + other.bytes);
+  }
+
+  #fits(count: number, bytes: number): boolean {
+    return count <= this.#spanKeys && bytes <= this.#spanKeys * BYTES_PER_KEY;
+  }
+
+  #endOf(index: number): ByteString {
+    return this.#spans[index + 1]?.begin ?? this.#range.end;
+  }
+
+  /** The index of the span that has this key. */
+  #indexOf(key: ByteString): number {
+    const spans = this.#spans;
+    const found = this.#foundIndex;
+    if (found < spans.length && spans[found]!.begin <= key && key < this.#endOf(found)) return found;
+    let low = 0;
+    for (let high = spans.length; high - low > 1;) {
+      const middle = (low + high) >>> 1;
+      if (spans[middle]!.begin <= key) low = middle;
+      else high = middle;
+    }
+    this.#foundIndex = low;
+    return low;
+  }
+}
+
+/** The cost of reading the values of a page, in keys. */
+function costOf({ entries }: Page): number {
+  return entries.reduce((sum, { value }) => sum + 1 + value.value.length / BYTES_PER_KEY, 0);
+}
+
+function emptySpan(begin: ByteString): Span {
+  return { begin, totals: new Totals(), last: NO_KEY };
+}
