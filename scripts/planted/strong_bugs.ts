@@ -8,6 +8,8 @@ const LEADERSHIP = "consensus/leadership.ts";
 
 /** The bugs, by name. */
 const STRONG_PROGRAMS = { ...STRONG, library: true } as const;
+const SPANS = "replica/strong/state/key_spans.ts";
+const SPANS_TEST = "tests/replica/strong/state/key_spans_test.ts";
 const MANY_KEYS_TEST = "tests/replica/strong/many_keys_test.ts";
 
 export const STRONG_BUGS = {
@@ -298,6 +300,48 @@ export const STRONG_BUGS = {
     judge: "linearizability",
     test: MANY_KEYS_TEST,
     testName: "without a majority",
+  },
+  span_misses_overwrite: {
+    changes: [{
+      file: "replica/strong/state/values.ts",
+      find: "this.spans.replace(key, old, next);",
+      put: "if (!old || !next) this.spans.replace(key, old, next);",
+    }],
+    draw: STRONG,
+    test: SPANS_TEST,
+    testName: "agree with a map",
+  },
+  new_span_takes_counted_keys: {
+    changes: [{ file: SPANS, find: "      span.last = storeKey;\n", put: "" }],
+    draw: STRONG,
+    test: SPANS_TEST,
+    testName: "agree with a map",
+  },
+  span_keeps_deleted_key: {
+    changes: [{
+      file: SPANS,
+      find: "    totals.replace(key, old, next);",
+      put: "if (next) totals.replace(key, old, next);",
+    }],
+    draw: STRONG,
+    test: SPANS_TEST,
+    testName: "agree with a map",
+  },
+  merge_loses_span: {
+    changes: [{ file: SPANS, find: "before.totals!.add(span.totals);", put: "" }],
+    draw: STRONG,
+    test: SPANS_TEST,
+    testName: "agree with a map",
+  },
+  count_includes_expired: {
+    changes: [{
+      file: "replica/strong/requests/counts.ts",
+      find: '"needless" : "due"',
+      put: '"needless" : "needless"',
+    }],
+    draw: { ...STRONG_PROGRAMS, expiry: true },
+    test: "tests/replica/strong/count_test.ts",
+    testName: "have just expired",
   },
   expire_newer_value: {
     changes: [{

@@ -9,6 +9,7 @@ const REPLY_KINDS = {
   compact: "compacted",
   config: "config",
   configure: "config",
+  count: "counted",
   fault: "faults",
   inspect: "held",
   repair: "repaired",

@@ -45,6 +45,7 @@ Deno.test("The requests of the protocol page are valid, and every op has an exam
     "compact",
     "config",
     "configure",
+    "count",
     "delete",
     "delete_range",
     "fault",

@@ -142,6 +142,8 @@ export function replyObject(reply: Reply): Record<string, unknown> {
       };
     case "deleted":
       return { ok: true, deleted: reply.deleted, ...reply.receipt };
+    case "counted":
+      return { ok: true, count: reply.count, ...reply.receipt };
     case "answers":
     case "values":
       throw new TypeError("the command line sends no batches");

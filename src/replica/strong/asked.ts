@@ -75,6 +75,7 @@ export function valueChars(request: StrongRequest | Operation): number {
     case "delete_range":
     case "increment":
     case "scan":
+    case "count":
     case "register":
     case "transfer":
       return 0;

@@ -102,18 +102,21 @@ export class Expirations {
 
   /**
    * Like `settle`, for the values in these ranges that have expired by now. Calls `then` at once if no value of the
-   * keyspace has expired. Otherwise removes them in batches, because there may be any number of them.
+   * keyspace has expired. Otherwise removes them in batches, because there may be any number of them. Stops without
+   * calling `then` once `isAbandoned` is true.
    */
   settleRanges(
     group: Group,
     ranges: readonly KeyRange[],
     then: (unsettled: Unsettled | undefined) => void,
+    isAbandoned: () => boolean = () => false,
   ): void {
     const { keyspace } = group;
     const { peers, store } = this.#core;
     if (!this.#index.mayHave(keyspace.name)) return then(undefined);
     const untilMs = peers.clocks.agreedWallMs();
     const settleFrom = (from: ByteString | undefined): void => {
+      if (isAbandoned()) return;
       if (!group.isServing) return then("lost");
       const page = this.#index.search(keyspace.name, untilMs, { countMax: EXPIRED_KEYS_MAX, from });
       const inside = page.due.filter(({ key }) =>

@@ -46,6 +46,7 @@ export function parseForwarded(round: number, { reply: input }: Fields): Forward
     case "values":
     case "transacted":
     case "page":
+    case "counted":
     case "changes":
     case "registered":
     case "led":

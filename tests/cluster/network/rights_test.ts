@@ -25,6 +25,7 @@ const GUARDED = ["main", "ledger"];
 const [KEY, HIDDEN] = ["k", "4242424242"];
 
 const SAMPLES: Readonly<Record<Request["op"], readonly object[]>> = {
+  count: [{}],
   get: [{ key: KEY }],
   get_many: [{ keys: [KEY] }],
   scan: [{}, { keys_only: true }, { snapshot: "s1" }],

@@ -89,6 +89,7 @@ Deno.test("A request that a replica forwards may have the fields of a later rele
 
 /** The shortest valid request of each kind. */
 const SHORTEST: Record<DataOp, object> = {
+  count: {},
   get: { key: "a" },
   put: PUT,
   delete: { key: "a" },

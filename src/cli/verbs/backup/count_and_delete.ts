@@ -2,12 +2,14 @@
 import { persist, sendPatiently } from "../../../backup/cluster.ts";
 import type { Part } from "../../../backup/read.ts";
 import { writeLevel } from "../../../backup/write.ts";
+import { fail, type Result } from "../../../base/failure.ts";
 import { type Deleter, deleteRange } from "../../../client/delete_range.ts";
 import { boundOutsidePrefix } from "../../../protocol/range_bounds.ts";
 import { orThrow, QuartetError } from "../../../client/library/quartet_error.ts";
 import { countRange } from "../../../client/ranges.ts";
 import { ERRORS } from "../../../protocol/error_codes.ts";
-import { isDefinite } from "../../../protocol/failure.ts";
+import { type Failure, isDefinite } from "../../../protocol/failure.ts";
+import { BASE_FORMAT, BULK_FORMAT } from "../../../protocol/format.ts";
 import type { Level } from "../../../protocol/level.ts";
 import { UsageError, wordCountError } from "../../text/arguments.ts";
 import { EMPTYING_ADVICE } from "../../text/habits.ts";
@@ -25,7 +27,8 @@ export const COUNT: Verb = defineVerb({
   words: "[PREFIX]",
   summary: "counts all keys, or those that start with PREFIX",
   details:
-    `Reads all these keys, as the verb keys does. It may or may not count keys that are written meanwhile.
+    `A strong keyspace is counted at one moment. In an eventual keyspace, or with --separator, it reads all
+these keys, as the verb keys does, and may or may not count keys that are written meanwhile.
 
 EXAMPLES
   quartet client count
@@ -180,6 +183,7 @@ async function countKeys(job: Job, part: BoundedPart, separator?: string): Promi
   if (after !== undefined || before !== undefined) phase.total = undefined;
   const show = job.progress.begin(phase);
   const range = { keyspace, prefix, after, before, separator, level };
+  const mayAskCount = part.keyspace.mode === "strong" && (job.agreed.format ?? BASE_FORMAT) >= BULK_FORMAT;
   let counted = 0;
   const onCount = (count: number): boolean => {
     counted = count;
@@ -191,13 +195,18 @@ async function countKeys(job: Job, part: BoundedPart, separator?: string): Promi
       job.call,
       () =>
         countRange(
-          (scan) => sendPatiently(job.cluster, scan),
+          (request) => sendPatiently(job.cluster, request).catch(asFailure),
           range,
-          onCount,
+          { mayAskCount, onCount },
         ),
       () => `counted ${partText(counted, part)} so far; nothing has changed`,
     ),
   );
+}
+
+function asFailure(error: unknown): Result<never, Failure> {
+  if (error instanceof QuartetError) return fail(error.failure);
+  throw error;
 }
 
 async function deleteKeys(job: Job, part: BoundedPart, total: number | undefined): Promise<number> {
