@@ -232,7 +232,7 @@ clusterTest(
     // The samples do read and write where they may.
     assertEquals(
       [reader.read.length, writer.read.length, writer.changed.length],
-      [14, 14, 14],
+      [14, 14, 16],
       JSON.stringify([reader, writer]),
     );
     assertEquals(await setup(), setupBefore);
