@@ -190,6 +190,45 @@ export const STRONG_BUGS = {
     test: "tests/sim/watch/watch_test.ts",
     testName: "each change of a strong keyspace once",
   },
+  /** A watch that resumes inside a range delete misses the rest of the range. */
+  range_cursor_ends_revision: {
+    changes: [{
+      file: "replica/watch/watches.ts",
+      find: "? 0 : completedBy(after)",
+      put: "? 0 : after.revision",
+    }],
+    test: "tests/sim/watch/range_delete_test.ts",
+    testName: "works on every replica",
+  },
+  /** A watch gets the last delete of a page again. */
+  range_page_repeats_key: {
+    changes: [{
+      file: "replica/watch/watches.ts",
+      find: "keyOfDataKey(page.last)",
+      put: "keyOfDataKey(page.keys.at(-2) ?? page.last)",
+    }],
+    test: "tests/sim/watch/range_delete_test.ts",
+    testName: "works on every replica",
+  },
+  /** A watch whose key or prefix begins inside a deleted range misses its deletes. */
+  watch_inside_range_misses_it: {
+    changes: [{
+      file: "replica/watch/waiting.ts",
+      find: "return range !== undefined && changed < storeKey && storeKey < range.end;",
+      put: "return false;",
+    }],
+    test: "tests/sim/watch/range_delete_test.ts",
+    testName: "each delete of a range once",
+  },
+  /** A watch gets a delete for a key that had been deleted before. */
+  range_lists_deleted_keys: {
+    changes: [{
+      file: "storage/key_snapshot.ts",
+      find: "=== 1 ? DELETED : UNREAD",
+      put: "=== 2 ? DELETED : UNREAD",
+    }],
+    test: "tests/storage/hidden_ranges_test.ts",
+  },
   /** The library asks another replica, but other clients fail. */
   follower_refuses_deletes: {
     changes: [{

@@ -2,15 +2,18 @@
  * The cursor of a watch: an opaque string that marks where the watch resumes. Wire format: only append.
  *
  * ```
- * cursor   revision "." history [ "~" ]   "~": the watcher knows that changes may be late
- *        | "0"                            begins with the current state
- * history  16 hex digits                  identifies the numbering of the revisions
+ * cursor   revision "." history [ "." key ] [ "~" ]   "~": the watcher knows that changes may be late
+ *        | "0"                                        begins with the current state
+ * history  16 hex digits                              identifies the numbering of the revisions
+ * key      base64url                                  the revision deletes a range, and is done up to this key
  * ```
  * In a strong keyspace a revision is the index of a log entry, so a cursor is usually valid on any replica.
  * In an eventual keyspace each replica counts its own changes, and begins a new history after a restart or
  * after possibly missing changes.
  * @module
  */
+import { attempt } from "../base/attempt.ts";
+import { decodeText, encodeText } from "../base/bytes.ts";
 
 /** A parsed cursor. */
 export interface Cursor {
@@ -18,18 +21,32 @@ export interface Cursor {
   /** Identifies the history to which the revision number belongs. */
   readonly history: string;
   readonly isStale: boolean;
+  /** Set inside a range delete: the deletes of greater keys are still to come. A byte key is in decimal. */
+  readonly key?: string | undefined;
 }
 
 /** A watch from this cursor fails with `compacted`, which makes the client start from the current state. */
 export const FIRST_CURSOR = "0";
 
-export function encodeCursor({ revision, history, isStale }: Cursor): string {
-  return `${revision}.${history}${isStale ? "~" : ""}`;
+const BASE64URL = { alphabet: "base64url", omitPadding: true } as const;
+
+export function encodeCursor({ revision, history, isStale, key }: Cursor): string {
+  const position = key === undefined ? "" : `.${encodeText(key).toBase64(BASE64URL)}`;
+  return `${revision}.${history}${position}${isStale ? "~" : ""}`;
 }
 
 /** Parses a cursor; undefined if the text is invalid or equals `FIRST_CURSOR`. */
 export function parseCursor(text: string): Cursor | undefined {
-  const [, digits, history = "", mark] = /^(\d{1,16})\.([0-9a-f]{16})(~?)$/.exec(text) ?? [];
+  const [, digits, history = "", position, mark] =
+    /^(\d{1,16})\.([0-9a-f]{16})(?:\.([\w-]+))?(~?)$/.exec(text) ?? [];
   const revision = Number(digits);
-  return Number.isSafeInteger(revision) ? { revision, history, isStale: mark === "~" } : undefined;
+  if (!Number.isSafeInteger(revision)) return undefined;
+  const cursor = { revision, history, isStale: mark === "~" };
+  if (position === undefined) return cursor;
+  return attempt(() => ({ ...cursor, key: decodeText(Uint8Array.fromBase64(position, BASE64URL)) }));
+}
+
+/** The last revision that lies wholly before a cursor. */
+export function completedBy({ revision, key }: Pick<Cursor, "revision" | "key">): number {
+  return key === undefined ? revision : revision - 1;
 }

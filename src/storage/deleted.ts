@@ -6,3 +6,6 @@
 
 /** Marks a removed key. Compared by identity, because a value may be empty too. */
 export const DELETED: Uint8Array = new Uint8Array();
+
+/** Stands for a value that a reader of keys does not need. */
+export const UNREAD: Uint8Array = new Uint8Array();

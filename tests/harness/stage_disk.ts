@@ -112,6 +112,7 @@ export class StageDisk implements Store {
       for (const [key, value] of this.entries) entries.set(key, value);
       return { get: (key) => entries.get(key), scan: (range) => scan(entries, range), end: () => {} };
     },
+    snapshotKeys: () => ({ ...this.reader.snapshot(), bytes: 0 }),
   };
   readonly #put: PutDerived = (key, value) => {
     if (value === undefined) this.entries.delete(key);

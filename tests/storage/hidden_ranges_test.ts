@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertFalse } from "@std/assert";
 import { type ByteString, decodeText, encodeText } from "../../src/base/bytes.ts";
 import { Random } from "../../src/base/random.ts";
-import type { CompactResult, StoreReader, StoreSnapshot } from "../../src/ports.ts";
+import type { CompactResult, KeyRange, KeySnapshot, StoreReader, StoreSnapshot } from "../../src/ports.ts";
 import { readStore } from "../../src/storage/recovery/inspection.ts";
 import { sized } from "../harness/sized.ts";
 import { key, replaceMerge, type SetUp, StoreUnderTest, write } from "./tested_store.ts";
@@ -86,6 +86,7 @@ async function check(seed: number): Promise<number> {
   const store = await StoreUnderTest.opened({ seed, memoryBytes });
   const commands: Command[] = [];
   const snapshots: { snapshot: StoreSnapshot; expected: [string, string][] }[] = [];
+  const keySnapshots: { snapshot: KeySnapshot; range: KeyRange; expected: string[] }[] = [];
   const position = key("\x7fposition");
   let flushedCount = 0;
   let hiddenCount = 0;
@@ -118,7 +119,18 @@ async function check(seed: number): Promise<number> {
       }
     } else if (roll < 50) {
       const begin = random.below(keyCount);
-      run({ begin: nameOf(begin), end: nameOf(begin + random.below(random.pick([3, 20, keyCount]))) });
+      const range = {
+        begin: key(nameOf(begin)),
+        end: key(nameOf(begin + random.below(random.pick([3, 20, keyCount])))),
+      };
+      if (range.begin < range.end && step % 2 === 0) {
+        const expected = stateAfter(commands).map(([name]) => name).filter((name) =>
+          name >= range.begin && name < range.end
+        );
+        keySnapshots.push({ snapshot: store.engine.reader.snapshotKeys(range), range, expected });
+        if (keySnapshots.length > 3) keySnapshots.shift()!.snapshot.end();
+      }
+      run(range);
     } else if (roll < 65) await store.time.run(random.below(30));
     else if (roll < 70) await store.time.run();
     else if (roll < 75) store.engine.compact(() => {});
@@ -138,7 +150,7 @@ async function check(seed: number): Promise<number> {
       if (snapshots.length > 2) snapshots.shift()!.snapshot.end();
     } else {
       store.disk.bytesMax = Infinity;
-      snapshots.length = 0;
+      snapshots.length = keySnapshots.length = 0;
       await store.powerCut();
       const count = Number(store.get(position) ?? 0);
       assert(count >= flushedCount, `${where}: a flushed command is lost`);
@@ -146,6 +158,14 @@ async function check(seed: number): Promise<number> {
     }
     store.engine.flush();
     await store.time.run(random.below(4));
+    for (const { snapshot, range, expected } of keySnapshots) {
+      const middle = expected[step % expected.length] ?? range.begin;
+      const parts = [{ ...range, end: key(middle) }, { ...range, begin: key(middle) }];
+      const found = parts.flatMap((part) =>
+        snapshot.scan({ ...EVERYTHING, ...part }).entries.map(({ key }) => key)
+      );
+      assertSame([found], [expected], `${where}: the keys of a range`);
+    }
     const { reader } = store.engine;
     const expected = stateAfter(commands);
     const bound = drawName();
@@ -237,4 +257,18 @@ Deno.test("Mending a table brings back no hidden key, and damage among hidden ke
   damaged.push(name!);
   await store.open();
   assertEquals(store.all().map(([name]) => name), Array.from({ length: 350 }, (_, i) => nameOf(150 + i)));
+});
+
+Deno.test("A snapshot of keys keeps the tables of its range until it ends, and reads no large value", async () => {
+  const store = await filled(100, 20 * KIB, { segmentBytes: 2048 * KIB });
+  const range = { begin: key(nameOf(0)), end: key(nameOf(100)) };
+  const snapshot = store.engine.reader.snapshotKeys(range);
+  const usedBytes = store.disk.usedBytes();
+  removeRange(store, 0, 100);
+  await compact(store);
+  assertEquals(snapshot.scan({ ...range, countMax: 1000, bytesMax: 10 * KIB }).entries.length, 100);
+  snapshot.end();
+  store.engine.tick();
+  await store.time.run();
+  assert(store.disk.usedBytes() < usedBytes - 1900 * KIB, "the space is free");
 });

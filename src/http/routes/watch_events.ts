@@ -1,8 +1,9 @@
 /** Encodes the changes of a watch as events that clients can read line by line. @module */
 import { Buffer } from "node:buffer";
 import type { WatchBatch } from "../../client/watch.ts";
-import { encodeCursor, FIRST_CURSOR, parseCursor } from "../../protocol/cursor.ts";
+import { type Cursor, encodeCursor, FIRST_CURSOR, parseCursor } from "../../protocol/cursor.ts";
 import type { NumberedChange } from "../../protocol/reply.ts";
+import type { WireKey } from "../../protocol/request.ts";
 import { hasShared, type JsonParts, jsonParts } from "../../transport/codec/shared_json.ts";
 import { oneLine, sharedBytes } from "../server/event_stream.ts";
 
@@ -15,6 +16,8 @@ const CHANGES_BYTES_MAX = 60 * 1024;
 /** Changes that belong in one event, as JSON with commas between them. */
 interface Group {
   readonly revision: number | undefined;
+  /** Set if the group is one delete of a range. */
+  readonly rangeKey: WireKey | undefined;
   readonly parts: JsonParts[number][];
 }
 
@@ -30,14 +33,16 @@ export function* batchEvents(
   let { isReset } = batch;
   let texts: JsonParts[] = [];
   let bytes = 0;
-  for (const { revision, parts } of groupsOf(batch.changes, { isListing })) {
+  let previous: Group | undefined;
+  for (const group of groupsOf(batch.changes, { isListing })) {
+    const { parts } = group;
     const size = parts.reduce((sum, part) => sum + byteLengthOf(part), 1);
     if (texts.length > 0 && bytes + size > CHANGES_BYTES_MAX) {
       // A client resumes from the cursor `next`. If this event ends in the middle of a listing of the current values,
       // send `FIRST_CURSOR`, which starts the listing again, because no cursor can point into a listing.
       const next = isListing
         ? FIRST_CURSOR
-        : encodeCursor({ ...parseCursor(batch.next)!, revision: revision! - 1 });
+        : encodeCursor({ ...parseCursor(batch.next)!, ...positionBetween(previous!, group) });
       yield eventOf(texts, { ...batch, next, isReset });
       isReset = false;
       texts = [];
@@ -45,14 +50,21 @@ export function* batchEvents(
     }
     texts.push(parts);
     bytes += size;
+    previous = group;
   }
   yield eventOf(texts, { ...batch, isReset });
+}
+
+function positionBetween(previous: Group, { revision }: Group): Pick<Cursor, "revision" | "key"> {
+  if (previous.revision === revision) return { revision: revision!, key: String(previous.rangeKey) };
+  return { revision: revision! - 1, key: undefined };
 }
 
 /**
  * Groups the changes that must stay in one event: those with the same revision (position in the keyspace's history),
  * such as the writes of a transaction. If the watch was forwarded to another replica, its changes have no revisions,
- * and so form a single group. In a listing of the current values, each value is a group of its own.
+ * and so form a single group. In a listing of the current values, each value is a group of its own, and so is each
+ * delete of a range.
  */
 function* groupsOf(
   changes: readonly NumberedChange[],
@@ -62,16 +74,17 @@ function* groupsOf(
   for (const change of changes) {
     const { revision } = change;
     const parts = hasShared(change) ? jsonParts((hide) => jsonOf(hide(change))) : [jsonOf(change)];
-    const isAlone = isListing && revision === undefined;
+    const rangeKey = change.isOfRange && change.key;
+    const isAlone = rangeKey !== undefined || (isListing && revision === undefined);
     if (last === undefined || isAlone || last.revision !== revision) {
       if (last !== undefined) yield last;
-      last = { revision, parts: [...parts] };
+      last = { revision, rangeKey, parts: [...parts] };
     } else last.parts.push(",", ...parts);
   }
   if (last !== undefined) yield last;
 }
 
-function jsonOf({ revision: _, ...change }: NumberedChange): string {
+function jsonOf({ revision: _, isOfRange: __, ...change }: NumberedChange): string {
   return oneLine(JSON.stringify(change));
 }
 

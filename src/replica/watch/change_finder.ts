@@ -5,8 +5,9 @@
  * @module
  */
 import { WATCH_CHANGES_MAX } from "../../protocol/limits.ts";
-import type { KeptChange, WatchHistory } from "./history.ts";
-import { type Wanted, wants } from "./waiting.ts";
+import type { WatchHistory } from "./history.ts";
+import type { KeptChange } from "./kept_change.ts";
+import { type Wanted, wantsChange } from "./waiting.ts";
 
 /**
  * An index is built after scans have skipped this many changes of other keys, which costs about as much as building
@@ -14,10 +15,13 @@ import { type Wanted, wants } from "./waiting.ts";
  */
 const PASSED_MAX = 8 * WATCH_CHANGES_MAX;
 
+const RANGES = Symbol("ranges");
+
 /** The changes up to a revision, grouped by the first bytes of their keys. */
 interface Index {
   readonly revision: number;
-  readonly groups: ReadonlyMap<string, readonly KeptChange[]>;
+  /** The deleted ranges are in the group `RANGES`. */
+  readonly groups: ReadonlyMap<string | typeof RANGES, readonly KeptChange[]>;
 }
 
 export class ChangeFinder {
@@ -35,11 +39,9 @@ export class ChangeFinder {
   /** The wanted changes after a revision, oldest first. Requires: the history has all changes after it. */
   *after(revision: number, wanted: Wanted): Iterable<KeptChange> {
     const index = this.#indexFor(wanted);
-    const group = index?.groups.get(wanted.storeKey) ?? [];
-    const first = group.findLastIndex((change) => change.revision <= revision) + 1;
-    for (let at = first; at < group.length; at++) yield group[at]!;
+    if (index !== undefined) yield* indexedAfter(index, revision, wanted);
     for (const change of this.#history.after(Math.max(revision, index?.revision ?? 0))) {
-      if (wants(wanted, change.storeKey)) yield change;
+      if (wantsChange(wanted, change)) yield change;
       else this.#passedCount++;
     }
   }
@@ -56,10 +58,23 @@ export class ChangeFinder {
   #indexFor({ isPrefix, storeKey }: Wanted): Index | undefined {
     const length = isPrefix ? storeKey.length : Infinity;
     if (this.#passedCount > this.#passedMax) {
-      const groups = Map.groupBy(this.#history.after(0), (change) => change.storeKey.slice(0, length));
+      const groups = Map.groupBy(
+        this.#history.after(0),
+        ({ storeKey, range }) => range === undefined ? storeKey.slice(0, length) : RANGES,
+      );
       this.#indexes.set(length, { revision: this.#history.revision, groups });
       this.#passedCount = 0;
     }
     return this.#indexes.get(length);
   }
+}
+
+function indexedAfter({ groups }: Index, revision: number, wanted: Wanted): readonly KeptChange[] {
+  const laterIn = (name: string | typeof RANGES): readonly KeptChange[] => {
+    const group = groups.get(name) ?? [];
+    return group.slice(group.findLastIndex((change) => change.revision <= revision) + 1);
+  };
+  const changes = laterIn(wanted.storeKey);
+  const ranges = laterIn(RANGES).filter((change) => wantsChange(wanted, change));
+  return ranges.length === 0 ? changes : [...changes, ...ranges].sort((a, b) => a.revision - b.revision);
 }

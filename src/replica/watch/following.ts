@@ -13,7 +13,7 @@ import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Core } from "../core/core.ts";
 import type { ForwardedMessage } from "../../messages/reads_and_writes.ts";
-import type { ChangedState } from "./history.ts";
+import type { ChangedState } from "./kept_change.ts";
 
 /** The longest time for which a followed replica waits for changes before answering. */
 const WAIT_MS = 2000;

@@ -7,20 +7,11 @@
 import { assert } from "../../base/assert.ts";
 import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
+import type { KeyRange, StoreView } from "../../ports.ts";
 import { WATCH_BYTES_MAX, WATCH_CHANGES_MAX } from "../../protocol/limits.ts";
 import type { Change } from "../../protocol/reply.ts";
-
-/** The state of a key after a change. */
-export type ChangedState = Omit<Change, "key">;
-
-/** One change. */
-export interface KeptChange {
-  readonly revision: number;
-  /** The key, in the form of `dataKey`. */
-  readonly storeKey: ByteString;
-  /** The state after the change; undefined if the state must be read from the store. */
-  readonly state: ChangedState | undefined;
-}
+import type { ChangedState, KeptChange } from "./kept_change.ts";
+import { RemovedRanges } from "./removed_ranges.ts";
 
 /**
  * A history as saved at a clean shutdown. It has all changes after `since`, up to `revision`. Disk format: only
@@ -37,11 +28,14 @@ export interface SavedHistory {
 export class HistoryMemory {
   /** The histories that may have changes. */
   readonly histories = new Set<WatchHistory>();
+  /** Its snapshots may take `bytesMax` once more. They do not displace changes, which other watches need. */
+  readonly removed: RemovedRanges;
   bytesInUse = 0;
   bytesMax: number;
   readonly #usualBytesMax: number;
 
-  constructor(bytesMax: number = WATCH_BYTES_MAX) {
+  constructor(bytesMax: number = WATCH_BYTES_MAX, removed: RemovedRanges = new RemovedRanges()) {
+    this.removed = removed;
     this.bytesMax = this.#usualBytesMax = bytesMax;
   }
 
@@ -54,6 +48,7 @@ export class HistoryMemory {
     this.bytesMax = Math.min(usual, Math.max(LEAST_PART * usual, freeBytes));
     const [any] = this.histories;
     any?.makeRoom();
+    this.removed.fitInto(this.bytesMax);
   }
 }
 
@@ -69,6 +64,9 @@ const FREED_PART = 1 / 1024;
 /** The approximate memory that a change takes besides its key and value. */
 const CHANGE_BYTES = 200;
 
+/** The approximate memory that a listed key of a deleted range takes besides its bytes. */
+const LISTED_KEY_BYTES = 32;
+
 /** The changes that a replica keeps for the watches of one keyspace. */
 export class WatchHistory {
   /** Identifies this sequence of revisions in watch cursors. */
@@ -77,6 +75,8 @@ export class WatchHistory {
   onChange: (change: KeptChange) => void = () => {};
   /** Called when all waiting watches must be checked again, for example because changes were skipped. */
   onReset: () => void = () => {};
+  /** Set while a watch is behind. Only the memory then limits the number of changes. */
+  keepsMore = false;
   readonly #memory: HistoryMemory;
   /** Invariant: the kept changes start at `#begin`. Earlier elements are undefined, to free memory. */
   #changes: (KeptChange | undefined)[] = [];
@@ -119,10 +119,11 @@ export class WatchHistory {
     assert(this.#count === 0, "a history is restored although it has changes");
     mark("watch: the saved changes restored");
     this.reset(saved.since);
-    for (const { revision, storeKey, state } of saved.changes) {
+    for (const change of saved.changes) {
+      const { revision } = change;
       if (revision > stored) break;
       this.begin(revision);
-      this.add(storeKey, state);
+      this.#push(change);
     }
     this.begin(stored);
   }
@@ -136,6 +137,7 @@ export class WatchHistory {
 
   /** Discards all changes, and gives their memory back to the other histories. */
   release(): void {
+    for (const change of this.after(0)) this.#memory.removed.release(change);
     this.#memory.histories.delete(this);
     this.#account(-this.#bytes);
     this.#changes = [];
@@ -151,10 +153,25 @@ export class WatchHistory {
 
   /** Adds a change to the current revision. */
   add(storeKey: ByteString, state: ChangedState | undefined): void {
-    const change = { revision: this.#revision, storeKey, state };
+    this.#push({ revision: this.#revision, storeKey, state });
+  }
+
+  /**
+   * Adds the deletes of all keys that `store` has in a range. Requires: the keys are removed next, and the current
+   * revision has no other change.
+   */
+  addRemoved(range: KeyRange, version: Change["version"], store: Pick<StoreView, "snapshotKeys">): void {
+    if (range.begin >= range.end) return;
+    const { removed, bytesMax } = this.#memory;
+    const change = removed.add(store, range, { revision: this.#revision, state: { version } });
+    if (change !== undefined) this.#push(change);
+    removed.fitInto(bytesMax);
+  }
+
+  #push(change: KeptChange): void {
     if (this.#changes.push(change) === 1) this.#memory.histories.add(this);
     this.#account(bytesOf(change));
-    if (this.#count > WATCH_CHANGES_MAX) this.#drop();
+    while (this.#count > WATCH_CHANGES_MAX && !this.keepsMore) this.#drop();
     this.makeRoom();
     this.onChange(change);
   }
@@ -194,6 +211,7 @@ export class WatchHistory {
     this.#changes[this.#begin++] = undefined;
     this.#account(-bytesOf(oldest));
     this.#since = oldest.revision;
+    if (oldest.range !== undefined) this.#memory.removed.release(oldest);
     // The array is compacted only after many drops. Why: removing the first element of an array moves all
     // other elements.
     if (this.#begin <= WATCH_CHANGES_MAX) return;
@@ -214,8 +232,10 @@ export class WatchHistory {
 }
 
 /** The approximate memory of a change. */
-export function bytesOf({ storeKey, state }: KeptChange): number {
+export function bytesOf({ storeKey, state, range }: KeptChange): number {
   let bytes = CHANGE_BYTES + storeKey.length + (state?.value?.length ?? 0);
   if (state?.siblings !== undefined) { for (const { value = "" } of state.siblings) bytes += value.length; }
-  return bytes;
+  if (range === undefined) return bytes;
+  for (const key of range.keys ?? []) bytes += LISTED_KEY_BYTES + key.length;
+  return bytes + range.end.length;
 }

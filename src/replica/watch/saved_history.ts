@@ -1,7 +1,8 @@
 /** Chooses the changes that a clean stop saves for the next start. @module */
 import { utf8Length } from "../../base/bytes.ts";
 import { WATCH_SAVED_BYTES_MAX } from "../../protocol/limits.ts";
-import { bytesOf, type KeptChange, type SavedHistory, type WatchHistory } from "./history.ts";
+import { bytesOf, type SavedHistory, type WatchHistory } from "./history.ts";
+import type { KeptChange } from "./kept_change.ts";
 
 /**
  * The bytes reserved in the file for each history, to cover its name, its range of revisions, and the file's first

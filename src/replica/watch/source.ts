@@ -1,7 +1,8 @@
 /** The interface through which watches read the changes of one keyspace. @module */
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import type { ChangedState, KeptChange, WatchHistory } from "./history.ts";
+import type { WatchHistory } from "./history.ts";
+import type { ChangedState, KeptChange } from "./kept_change.ts";
 
 /** Reports the changes of one keyspace. */
 export interface ChangeSource {

@@ -20,7 +20,8 @@ import { decodeRecord, hasValue } from "../../versions/record.ts";
 import type { Core } from "../core/core.ts";
 import { shownFirst, siblingsOf } from "../eventual/siblings.ts";
 import { Following } from "./following.ts";
-import { type ChangedState, type HistoryMemory, type KeptChange, WatchHistory } from "./history.ts";
+import { type HistoryMemory, WatchHistory } from "./history.ts";
+import type { ChangedState, KeptChange } from "./kept_change.ts";
 import type { ChangeSource } from "./source.ts";
 
 /**

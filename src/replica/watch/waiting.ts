@@ -4,6 +4,7 @@
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
+import type { KeptChange } from "./kept_change.ts";
 
 /** The key or prefix that a watch covers. */
 export interface Wanted {
@@ -12,9 +13,13 @@ export interface Wanted {
   readonly isPrefix: boolean;
 }
 
-/** Whether a watch covers the key `changed`. */
-export function wants({ storeKey, isPrefix }: Wanted, changed: ByteString): boolean {
-  return isPrefix ? changed.startsWith(storeKey) : changed === storeKey;
+/** Whether a watch covers the changed key, or overlaps the deleted range. */
+export function wantsChange(
+  { storeKey, isPrefix }: Wanted,
+  { storeKey: changed, range }: KeptChange,
+): boolean {
+  if (isPrefix ? changed.startsWith(storeKey) : changed === storeKey) return true;
+  return range !== undefined && changed < storeKey && storeKey < range.end;
 }
 
 /** The waiting watches. */
@@ -65,6 +70,14 @@ export class Waiting<Watch extends Wanted> {
     for (const length of this.#lengths.keys()) {
       if (length <= storeKey.length) yield* this.#byPrefix.get(storeKey.slice(0, length)) ?? [];
     }
+  }
+
+  /** The watches that a change may concern, perhaps repeated. */
+  concernedBy(change: KeptChange): Iterable<Watch> {
+    const { storeKey, range } = change;
+    if (range === undefined) return this.wanting(storeKey);
+    if (range.keys !== undefined) return range.keys.values().flatMap((key) => this.wanting(key));
+    return Iterator.from(this.all()).filter((watch) => wantsChange(watch, change));
   }
 
   #of({ isPrefix }: Watch): Map<string, Set<Watch>> {

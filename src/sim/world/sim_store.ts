@@ -94,6 +94,7 @@ export class SimStore implements Store {
         const snapshot = reader.snapshot();
         return this.#model?.watching(snapshot) ?? snapshot;
       },
+      snapshotKeys: (range) => reader.snapshotKeys(range),
       replace: (key, value) => {
         const old = this.#unlogged.replace(key, value);
         this.#model?.onRead(key, old);

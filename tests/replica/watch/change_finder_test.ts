@@ -3,8 +3,18 @@ import { assert, assertEquals } from "@std/assert";
 import type { ByteString } from "../../../src/base/bytes.ts";
 import { Random } from "../../../src/base/random.ts";
 import { ChangeFinder } from "../../../src/replica/watch/change_finder.ts";
-import { HistoryMemory, type KeptChange, WatchHistory } from "../../../src/replica/watch/history.ts";
-import { wants } from "../../../src/replica/watch/waiting.ts";
+import { HistoryMemory, WatchHistory } from "../../../src/replica/watch/history.ts";
+import type { KeptChange } from "../../../src/replica/watch/kept_change.ts";
+import { wantsChange } from "../../../src/replica/watch/waiting.ts";
+
+/** A store in which no range fits into a page. */
+const ENDLESS = {
+  snapshotKeys: () => ({
+    bytes: 0,
+    end: () => {},
+    scan: () => ({ entries: [], more: true, next: "\0" as ByteString }),
+  }),
+};
 
 Deno.test("With an index a watch finds the same changes as without, while the history grows and shrinks", () => {
   const random = new Random(1);
@@ -14,10 +24,11 @@ Deno.test("With an index a watch finds the same changes as without, while the hi
     Array.from({ length: random.below(4) }, () => random.pick([..."ab"])).join("") as ByteString;
   for (let revision = 1; revision < 1000; revision++) {
     history.begin(revision);
-    for (let count = random.below(3); count > 0; count--) history.add(drawKey(), {});
+    if (random.chance(200)) history.addRemoved({ begin: drawKey(), end: drawKey() }, undefined, ENDLESS);
+    else for (let count = random.below(3); count > 0; count--) history.add(drawKey(), {});
     const wanted = { storeKey: drawKey(), isPrefix: random.chance(500) };
     const after = random.between(history.since, revision + 1);
-    const plain = [...history.after(after)].filter(({ storeKey }) => wants(wanted, storeKey));
+    const plain = [...history.after(after)].filter((change) => wantsChange(wanted, change));
     assertEquals([...finder.after(after, wanted)], plain, `at revision ${revision}`);
   }
 });
