@@ -4,6 +4,7 @@ import type { Bug } from "./bug.ts";
 const ORDER_TEST = "tests/sim/library/order_test.ts";
 const KEY_ORDER_TEST = "tests/client/library/key_order_test.ts";
 const STRONG_ORDER_TEST = "tests/sim/library/strong_order_test.ts";
+const RANGE_ORDER_TEST = "tests/sim/library/range_order_test.ts";
 const BACKLOG_TEST = "tests/sim/library/backlog_test.ts";
 const PUSHES = "replica/core/clock_pushes.ts";
 const KEY_ORDER = "client/library/key_order.ts";
@@ -11,6 +12,21 @@ const OUTAGES = "client/library/outages.ts";
 const OWN_WRITES = "client/library/own_writes.ts";
 
 export const LIBRARY_BUGS = {
+  range_fence_holds_no_key: {
+    test: RANGE_ORDER_TEST,
+    testName: "does not erase a later put",
+    changes: [{ file: KEY_ORDER, find: "      covers,\n", put: "" }],
+  },
+  range_passes_fenced_keys: {
+    test: RANGE_ORDER_TEST,
+    testName: "does not outlast a later range delete",
+    changes: [{ file: KEY_ORDER, find: "covers(fenced) && ", put: "false && " }],
+  },
+  put_overtakes_range: {
+    test: RANGE_ORDER_TEST,
+    testName: "in the order of their calls",
+    changes: [{ file: KEY_ORDER, find: "else this.#ranges.enterKey(position);", put: "" }],
+  },
   poll_shared_across_cursors: {
     test: "tests/sim/watch/shared_poll_test.ts",
     testName: "with an earlier cursor",

@@ -1,6 +1,6 @@
 /**
- * Deletes all keys of a range, for the library, HTTP and the command line. In a strong keyspace many keys share a
- * transaction. In an eventual one each key has its own delete, and the sender joins those that start together
+ * Lists and deletes the keys of a range, for the library, HTTP and the command line, where a `delete_range` request
+ * cannot. In a strong keyspace below `BULK_FORMAT` many keys share a transaction. In an eventual one each key has its own delete, and the sender joins those that start together
  * (`library/joining.ts`).
  * @module
  */
@@ -17,7 +17,7 @@ import type { WireKey } from "../protocol/request.ts";
 import { encodeSession } from "../protocol/tokens.ts";
 import { AHEAD_BYTES_MAX, existingKeys, type KeyRange } from "./existing_keys.ts";
 import { orThrow, QuartetError } from "./library/quartet_error.ts";
-import { type Range, type RangePage, rangePage, type SendScan } from "./ranges.ts";
+import { type Range, type RangePage, rangePage, restOf, type SendScan } from "./ranges.ts";
 
 export interface Deleter {
   readonly send: SendScan;
@@ -35,6 +35,11 @@ export interface Deleter {
    */
   readonly stop?: AbortSignal;
   onProgress?(deleted: number): void;
+  /**
+   * If set, only a part of a long range is deleted, from its greatest key down, so that a writer of ascending keys
+   * cannot prolong the work of all parts. Called after each page with the key before which the rest of the range lies, if there is a rest.
+   */
+  onPart?(last: WireKey | undefined): void;
 }
 
 /** How many keys are known to be deleted, and why the work has ended early. */
@@ -49,19 +54,11 @@ const CONCURRENCY = 256;
 /** A key costs less in a shared request, so this many times as many keys may be deleted together. */
 const JOINED_TIMES = 4;
 
+/** The most pages in a part of a range; see `Deleter.onPart`. */
+const PART_PAGES_MAX = 64;
+
 /** The keys of one transaction take at most this many bytes as JSON, so that it fits into any `line_bytes_max`. */
 const TRANSACTION_BYTES_MAX = 32 * 1024;
-
-/** Like `deleteRange`, but refuses a prefix that would select all keys. */
-export async function deletePrefix(
-  deleter: Deleter,
-  range: Pick<Range, "keyspace" | "prefix" | "level">,
-): Promise<Deletion> {
-  if (typeof range.prefix !== "string" || range.prefix === "") {
-    return { deleted: 0, failure: wrongField("prefix", range.prefix, "text that is not empty") };
-  }
-  return await deleteRange(deleter, range);
-}
 
 /**
  * Deletes every key of the range that exists at the start, and perhaps some keys that are written meanwhile. Stops at
@@ -76,7 +73,7 @@ export async function deleteRange(deleter: Deleter, range: KeyRange): Promise<De
   let deleted = 0;
   let mayHaveDeleted = false;
   try {
-    const listed = { ...range, keys_only: true } as const;
+    const listed = { ...range, keys_only: true, ...deleter.onPart && { reverse: true as const } } as const;
     const first = await firstPage(deleter.send, listed);
     const deletes = new KeyDeletes(deleter, first.level);
     for await (const keys of portions(deleter, { ...listed, level: first.level }, { first, deletes })) {
@@ -121,8 +118,22 @@ async function* portions(
   // A deletion that gets only a share of the usual concurrency also gets only that share of the memory for reading
   // ahead.
   const aheadBytes = (): number => AHEAD_BYTES_MAX * concurrency() / CONCURRENCY;
-  for await (const keys of existingKeys(deleter.send, range, { first, aheadBytes })) {
+  const pages = deleter.onPart
+    ? pagesOfPart(deleter, range, first)
+    : existingKeys(deleter.send, range, { first, aheadBytes });
+  for await (const keys of pages) {
     while (keys.length > 0) yield keys.splice(0, concurrency() * deletes.times);
+  }
+}
+
+/** Yields the keys of each page. Requires: the caller has deleted them before it asks for more. */
+async function* pagesOfPart(deleter: Deleter, range: Range, first: RangePage): AsyncGenerator<WireKey[]> {
+  let page = first;
+  for (let count = 1;; count++) {
+    yield page.entries.map(({ key }) => key);
+    deleter.onPart!(page.more ? page.last : undefined);
+    if (!page.more || count === PART_PAGES_MAX) return;
+    page = orThrow(await rangePage(deleter.send, restOf(range, page.last)));
   }
 }
 

@@ -16,6 +16,7 @@ import { kvError, kvStoreRoutes } from "./routes/kv_store.ts";
 import { lockRoutes } from "./routes/locks.ts";
 import { manualRoutes } from "./routes/manual.ts";
 import { memberRoutes, VIEW_PATH } from "./routes/members.ts";
+import { deleteRangeRoutes } from "./routes/delete_range.ts";
 import { listingRoutes } from "./routes/listing.ts";
 import { playgroundRoutes } from "./routes/playground.ts";
 import type { Backend, Route } from "./routes/route.ts";
@@ -158,6 +159,7 @@ function routesOf(backend: Backend): Route[] {
   return [
     keyRoutes,
     listingRoutes,
+    deleteRangeRoutes,
     watchRoutes,
     transactionRoutes,
     lockRoutes,

@@ -53,7 +53,8 @@ _MISSED_CHANGES = ("the watch may have missed changes, because its replica does 
                    "to go on with the current values, and without the missed deletes, pass on_reset=lambda: None")
 
 # The fields that each operation takes beside `op` and `key`.
-_TXN_FIELDS: Json = {"get": [], "put": ["value", "ttl", "ttl_ms"], "delete": [], "increment": ["by"]}
+_TXN_FIELDS: Json = {"get": [], "put": ["value", "ttl", "ttl_ms"], "delete": [], "increment": ["by"],
+                     "delete_range": []}
 _BATCH_FIELDS: Json = {"get": [], "put": ["value", "ttl", "ttl_ms", "context"], "delete": ["context"]}
 
 _UNITS = {"d": 86400, "h": 3600, "m": 60, "s": 1, "ms": 0.001}
@@ -70,6 +71,7 @@ _READING_AGE_MAX = 10  # an older reading of the replicas' clock is renewed, bec
 _SILENCE_MAX = 5  # a watch is no longer current after this many seconds without an event; a replica sends one in four
 _NEVER = (-math.inf, -math.inf)  # the clocks of something that has not happened
 _NO_VERSION = 2**53 - 1  # no key has this version
+_UNSET: Any = ...  # the default of an argument for which None is a mistake
 
 
 class _Deletion(enum.Enum):
@@ -362,7 +364,7 @@ class Client:
         if all(operation["op"] == "get" for operation in then + else_):
             answer = self._call("POST", "/txn", {**body, "session": self.session})
         else:
-            answer = self._write_once("/txn", body, [operation["key"] for operation in then + else_])
+            answer = self._write_once("/txn", body, list(map(_written_by, then + else_)))
         return TxnResult(answer["succeeded"], answer["results"])
 
     def batch(self, operations: Iterable[Json], *, level: str | None = None) -> list[Json]:
@@ -393,7 +395,7 @@ class Client:
     def _send_batch(self, requests: list[Json], level: str | None) -> list[Json]:
         """Returns an answer or a failure for each request. Their keys must differ, so that any may be repeated."""
         writes = [request["op"] != "get" for request in requests]
-        keys = [request["key"] for request in itertools.compress(requests, writes)]
+        keys = list(map(_written_by, itertools.compress(requests, writes)))
         if not keys:
             return self._send_repeatable(requests, level)
         try:
@@ -446,13 +448,20 @@ class Client:
                     span = limit
                 elif request["op"] != "get" and "code" not in answer and "version" in answer:
                     order.on_clock(answer["version"]["stamp"])
+                elif answer.get("more"):
+                    # Make later writes win over the deletes of this part, of which the last may have had no answer.
+                    order.fences.setdefault(fence, [])
             return answers
 
         return self._settle(ask, [request["op"] != "get" for request in requests], repeats=False)
 
     def _attempt_batch(self, url: str, requests: list[Json], level: str | None, limit: float) -> list[Json]:
-        body = {"keyspace": self.keyspace, "level": level, "session": self.session, "requests": _on_wire(requests)}
-        whole = self._attempt(url, "POST", "/v1/batch", body, limit)
+        body: Json = {"level": level, "session": self.session}
+        if requests[0]["op"] == "delete_range":
+            whole = self._attempt(url, "DELETE", self._root + "/keys", {**requests[0], **body, "op": None}, limit)
+        else:
+            body = {"keyspace": self.keyspace, **body, "requests": _on_wire(requests)}
+            whole = self._attempt(url, "POST", "/v1/batch", body, limit)
         self.session = whole.get("session") or self.session
         if "answers" not in whole:
             return [whole] * len(requests)
@@ -498,50 +507,61 @@ class Client:
         return int(answer["count"])
 
     def delete_prefix(self, prefix: str, *, level: str | None = None) -> int:
-        """Deletes the keys that start with `prefix`, and returns their number. This is not atomic."""
-        prefix, level = _filled("prefix", prefix), _level(level)
-        self._await_fences(lambda key: key.startswith(prefix))
-        is_strong = self._register().is_strong
-        level = level or ("LINEARIZABLE" if is_strong else self._majority_level(prefix))
-        # List from the greatest key down, so that a program that adds ascending keys cannot prolong the work.
-        keys = self.keys(prefix, reverse=True, level=level)
-        deleted, part_size = 0, _TXN_PARTS_MAX if is_strong else _PAGE_MAX
+        """Deletes the keys that start with `prefix`, and returns their number. In a strong keyspace this is atomic."""
+        return self.delete_range(prefix=prefix, level=level)
+
+    def delete_range(self, *, prefix: str = _UNSET, after: Key = _UNSET, before: Key = _UNSET, all: bool = _UNSET,
+                     level: str | None = None) -> int:
+        """Like `delete_prefix`, for the keys that `keys` yields with these arguments. `all=True` selects every key.
+
+        A bound that is None or empty is refused. Leave it out to delete without that bound.
+        """
+        given = {"prefix": prefix, "after": after, "before": before, "all": all}
+        request = _range_delete("", {name: value for name, value in given.items() if value is not _UNSET})
+        level, deleted = _level(level), 0
         try:
-            while deletes := [{"op": "delete", "key": key} for key in itertools.islice(keys, part_size)]:
-                for part in _parts_of(deletes):
-                    (self._delete_strong if is_strong else self._delete_eventual)([deletes[at] for at in part], level)
-                    deleted += len(part)
+            for count in self._delete_in_parts(request, level):
+                deleted += count
         except QuartetError as error:
-            if deleted == 0 and error.definite:
+            if deleted == 0:
                 raise
-            message = f"{error.failure['message']}. The work is incomplete; delete the prefix again"
+            message = f"{error.failure['message']}. The work is incomplete; delete the range again"
             raise OutcomeUnknown(_failure(error.code, message, False)) from None
         return deleted
 
-    def _majority_level(self, prefix: str) -> str:
-        """The default level of an eventual keyspace, but at least a majority."""
-        page = self._call("GET", _path("/keys", prefix=prefix, limit=1))
-        count = {"ONE": 1, "TWO": 2, "THREE": 3}.get(page["level"], page["copies"])
-        return str(page["level"]) if 2 * count > page["copies"] else "QUORUM"
+    def _delete_in_parts(self, request: Json, level: str | None) -> Iterator[int]:
+        """Yields the number of keys that each request has deleted."""
+        answer: Json = {"more": True}
+        while answer.get("more"):
+            if "last" in answer:
+                request = _present({**request, "before": answer["last"], "all": None})
+            [answer] = self._send_batch([{**request}], level)
+            # A cluster before `upgrade finish` has no atomic range delete, and 0.15.0 does not know `once` here.
+            is_old = answer.get("code") == "unsupported_version" or "unknown field" in answer.get("message", "")
+            if is_old and answer["definite"] and self._register().is_strong:
+                yield from self._delete_listed(request, level)
+                return
+            _raise_first([answer])
+            yield answer["deleted"]
 
-    def _delete_strong(self, deletes: list[Json], level: str) -> None:
-        """Deletes keys in one transaction, or one by one if that would exceed `value_bytes_max`."""
-        try:
-            self.txn(then=deletes, level=level)
-        except QuartetError as error:
-            if error.code != "too_large":
-                raise
-            _raise_first(self._send_batch(deletes, level))
-
-    def _delete_eventual(self, deletes: list[Json], level: str) -> None:
-        answers = self._send_batch(deletes, level)
-        # Repeat a delete that has lost to a version from a clock that is ahead. Read that version first, so that the
-        # session gives the second delete a later stamp.
-        again = [delete for delete, answer in zip(deletes, answers) if "superseded_by" in answer]
-        if again:
-            self._send_batch([{**delete, "op": "get"} for delete in again], level)
-            answers += self._send_batch(again, level)
-        _raise_first(answers)
+    def _delete_listed(self, request: Json, level: str | None) -> Iterator[int]:
+        """Deletes a strong range in transactions of this client, which keep their order with its other writes."""
+        after, before = request.get("after"), request.get("before")
+        # List from the greatest key down, so that a program that adds ascending keys cannot prolong the work.
+        keys = self.keys(request.get("prefix", ""), after=after, before=before, reverse=True,
+                         level=level or "LINEARIZABLE")
+        while deletes := [{"op": "delete", "key": key} for key in itertools.islice(keys, _TXN_PARTS_MAX)]:
+            if isinstance(deletes[0]["key"], str) and int in (type(after), type(before)):
+                raise QuartetError(_failure("malformed_request", "a bound must be text, like the keys"))
+            for part in ([deletes[at] for at in indexes] for indexes in _parts_of(deletes)):
+                try:
+                    self.txn(then=part, level=level)
+                except QuartetError as error:
+                    # Delete the keys one by one if the transaction exceeds `value_bytes_max`.
+                    if error.code != "too_large":
+                        raise
+                    _raise_first(self._send_batch(part, level))
+                yield len(part)
 
     def watch(self, prefix: str = "", *, key: Key | None = None, after: str | None = None,
               on_reset: Callable[[], object] | None = None) -> Generator[Change, None, None]:
@@ -642,13 +662,20 @@ class Client:
                 if wait <= 0:
                     raise LockHeld(error.failure) from None
 
-    def _prepare(self, keys: list[Key]) -> _Name:
+    def _prepare(self, keys: list[Key | _Range]) -> _Name:
         """Waits until no earlier write with an unknown outcome can undo a write of these keys, and registers."""
-        plain = {_plain(key) for key in keys}
-        self._await_fences(lambda key: _plain(key) in plain)
+        plain = {_plain(key) for key in keys if not isinstance(key, _Range)}
+        ranges = [key for key in keys if isinstance(key, _Range)]
+
+        def is_written(fenced: Key | _Range) -> bool:
+            if isinstance(fenced, _Range):
+                return any(map(fenced.meets, keys))
+            return _plain(fenced) in plain or any(each.meets(fenced) for each in ranges)
+
+        self._await_fences(is_written)
         return self._register()
 
-    def _await_fences(self, is_written: Callable[[str], bool]) -> None:
+    def _await_fences(self, is_written: Callable[[Key | _Range], bool]) -> None:
         """Lifts all fences that are over, and waits for the others on the keys that are about to be written."""
         order, deadline = _Order.of(self), time.monotonic() + self.timeout
         while order.fences:
@@ -660,7 +687,8 @@ class Client:
                 return
             refusal = self._refusal()
             if refusal or time.monotonic() >= deadline:
-                message = f"not sent, because an earlier write of key {fenced!r} could still undo this one"
+                earlier = "range delete" if isinstance(fenced, _Range) else f"write of key {str(fenced)!r}"
+                message = f"not sent, because an earlier {earlier} could still undo this one"
                 raise QuartetError(refusal or _failure("timeout", message))
             time.sleep(0.01)
 
@@ -709,7 +737,7 @@ class Client:
             self._registered = name
         return name
 
-    def _write_once(self, path: str, body: Json, keys: list[Key]) -> Json:
+    def _write_once(self, path: str, body: Json, keys: list[Key | _Range]) -> Json:
         """Sends a strong write with a number, so that it counts once, however often it is repeated."""
         name = self._prepare(keys)
         with name.numbered(1) as [once]:
@@ -717,7 +745,7 @@ class Client:
                 return self._call("POST", path, {**body, "session": self.session, "once": once}, writes=True)
             except BaseException as error:
                 if not (isinstance(error, QuartetError) and error.definite):
-                    _Order.of(self).fences[_Fence(name=name, sequence=once["sequence"])] = list(map(str, keys))
+                    _Order.of(self).fences[_Fence(name=name, sequence=once["sequence"])] = keys
                 raise
 
     def _call(self, method: str, path: str, body: Json | None = None, *, writes: bool = False,
@@ -1256,6 +1284,25 @@ class _Name:
                 self.open.discard(sequences[0])
 
 
+class _Range(NamedTuple):
+    """The keys that a range delete writes."""
+
+    prefix: str
+    after: Key | None
+    before: Key | None
+
+    def meets(self, other: Key | _Range) -> bool:
+        """Whether a key, or a key of another range, may be in this range. A false yes only makes a write wait."""
+        if isinstance(other, _Range):
+            return self.prefix.startswith(other.prefix) or other.prefix.startswith(self.prefix)
+        key = str(other)
+        # Include all numbers, because they may be byte keys, which have another order and several spellings.
+        if key.isdigit() and not self.prefix:
+            return True
+        is_before = self.before is None or key < str(self.before)
+        return key.startswith(self.prefix) and key > str(self.after or "") and is_before
+
+
 @dataclass(frozen=True, eq=False)
 class _Fence:
     """Holds back the later writes of the keys whose write has ended with an unknown outcome."""
@@ -1278,7 +1325,7 @@ class _Order:
     by_cluster: dict[tuple[int, tuple[str, ...], str], _Order] = {}
 
     def __init__(self) -> None:
-        self.fences: dict[_Fence, list[str]] = {}  # with their keys
+        self.fences: dict[_Fence, list[Key | _Range]] = {}  # with their keys
         self.after = 0  # the greatest stamp of a fence that was lifted
         self.unbounded: set[str] = set()  # the URLs that have refused bounds since the last reading of the clock
         self.asked = _NEVER  # when the replicas were last asked for their clock
@@ -1329,7 +1376,7 @@ class _Order:
             yield answers
         finally:
             outcomes = itertools.zip_longest(requests, answers, fillvalue={"definite": False})
-            keys = [str(request["key"]) for request, answer in outcomes
+            keys = [_written_by(request) for request, answer in outcomes
                     if request["op"] != "get" and not answer.get("definite", True)]
             if keys:
                 self.fences[fence] = keys
@@ -1511,6 +1558,12 @@ def _parts_of(requests: list[Json]) -> Iterator[list[int]]:
         yield part
 
 
+def _written_by(request: Json) -> Key | _Range:
+    if request["op"] == "delete_range":
+        return _Range(request.get("prefix", ""), request.get("after"), request.get("before"))
+    return cast(Key, request["key"])
+
+
 def _plain(key: Key) -> str:
     """The same text for all spellings of a key, such as the byte keys 7 and "007"."""
     return str(key).lstrip("0")
@@ -1593,7 +1646,7 @@ def _present(fields: Json) -> Json:
 
 def _on_wire(parts: Iterable[Json]) -> list[Json]:
     """Writes each key as text, as a URL does. In JSON, a keyspace with text keys would refuse a number."""
-    return [_present({**part, "key": str(part["key"])}) for part in parts]
+    return [_present({**part, "key": str(part["key"])}) if "key" in part else part for part in parts]
 
 
 # The checks of arguments. Each raises TypeError or ValueError with the argument's name, or returns a plain str or int.
@@ -1728,8 +1781,27 @@ def _operations(name: str, operations: object, fields_by_op: Mapping[str, list[s
         op = _text(f"{where}['op']", operation.get("op"))
         if op not in fields_by_op:
             raise ValueError(f"{where}['op'] must be one of {', '.join(fields_by_op)}, not {op!r}")
-        checked.append(_fields(where, _present({**operation, "op": op}), ["op", "key", *fields_by_op[op]]))
+        if op == "delete_range":
+            bounds = {field: value for field, value in operation.items() if field != "op"}
+            checked.append(_range_delete(f"{where}: ", bounds))
+        else:
+            checked.append(_fields(where, _present({**operation, "op": op}), ["op", "key", *fields_by_op[op]]))
     return checked
+
+
+def _range_delete(where: str, given: Json) -> Json:
+    """Refuses a bound that is None, because without it the delete would reach other keys."""
+    checks: Json = {"prefix": _filled, "after": _key, "before": _key, "all": _flag}
+    for field in given:
+        if field not in checks:
+            raise ValueError(f"{where}a delete_range has no field {field!r}, but takes only {', '.join(checks)}")
+    fields = {field: checks[field](where + field, value) for field, value in given.items()}
+    if not fields or ("all" in fields and fields != {"all": True}):
+        raise ValueError(f"{where}delete_range needs either prefix, after or before, or all=True to empty the keyspace")
+    for field in ("after", "before"):
+        if field in fields and not str(fields[field]).startswith(fields.get("prefix", "")):
+            raise ValueError(f"{where}{field} must be a whole key, which starts with the prefix")
+    return {"op": "delete_range", **fields}
 
 
 def _check_url(name: str, url: str, token: str, has_authority: bool) -> None:

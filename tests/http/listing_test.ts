@@ -115,7 +115,15 @@ Deno.test("An invalid listing gets an error with its code and the allowed values
 
 Deno.test("A delete by prefix refuses an empty prefix, and whatever it would ignore", async () => {
   const http = await filled();
-  for (const query of ["", "prefix=", "key=", "prefix=a&before=a", "prefix=a&limit=1", "prefix=a&key=b"]) {
+  const unusable = [
+    "prefix=a&after=",
+    "before=",
+    "prefix=a&before=b",
+    "all=false",
+    "all=true&after=a",
+    "after=a&deadline_stamp=x",
+  ];
+  for (const query of ["", "prefix=", "key=", "prefix=a&limit=1", "prefix=a&key=b", ...unusable]) {
     assertEquals((await http.ask("DELETE", `${ITEMS}?${query}`)).status, 400, query);
   }
   assertEquals(
@@ -125,6 +133,19 @@ Deno.test("A delete by prefix refuses an empty prefix, and whatever it would ign
   assertEquals(http.requests, []);
   assertEquals((await http.ask("DELETE", `${ITEMS}?prefix=a`)).json, { keyspace: "items", deleted: 1 });
   assertEquals((await http.ask("GET", "/v1/keyspaces/items/count?before=d")).json.count, 2);
+});
+
+Deno.test("A delete takes bounds, and empties a keyspace only with all", async () => {
+  const http = await filled();
+  assertEquals((await http.ask("DELETE", `${ITEMS}?after=a/b&before=c`)).json.deleted, 1);
+  assertEquals((await http.ask("DELETE", `${ITEMS}?all=true`)).json.deleted, 3);
+});
+
+Deno.test("A delete that has missed its deadline removes no key", async () => {
+  const http = await filled();
+  const { error } = (await http.ask("DELETE", `${ITEMS}?all=true&deadline_stamp=1`)).json;
+  assert(error.definite && error.clock_stamp > 1);
+  assertEquals((await http.ask("GET", "/v1/keyspaces/items/count")).json.count, 4);
 });
 
 Deno.test("Byte keys end before a number, and have no separator", async () => {

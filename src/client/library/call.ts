@@ -175,6 +175,13 @@ export const TIMEOUT_MS_MAX = 1_201_000;
 /** The failure of calls after `close`. */
 export const CLOSED: Failure = { code: "unavailable", message: "this client is closed; connect again" };
 
+/** Ends a range delete that was not sent, so that its caller lists and deletes the keys instead. */
+export const NEEDS_LISTING: Failure = {
+  code: "unsupported_version",
+  message: "this keyspace has no atomic range delete",
+  definite: true,
+};
+
 const OPEN_HEDGE: Failure = {
   code: "timeout",
   message:

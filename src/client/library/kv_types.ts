@@ -1,7 +1,7 @@
 /** The options and results of the methods of `KvClient`. @module */
 import type { Level } from "../../protocol/level.ts";
 import type { OperationResult, Sibling } from "../../protocol/reply.ts";
-import type { Condition, KeyOperation, WireKey } from "../../protocol/request.ts";
+import type { Condition, KeyOperation, RangeOperation, WireKey } from "../../protocol/request.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
 import type { CallOptions } from "./call.ts";
 
@@ -112,8 +112,8 @@ export interface Entry extends Reading {
 /** If all conditions of `if` hold, the operations of `then` are carried out, otherwise those of `else`. */
 export interface TransactionInput {
   readonly if?: readonly Condition[];
-  readonly then?: readonly Operation[];
-  readonly else?: readonly Operation[];
+  readonly then?: readonly (Operation | RangeOperation)[];
+  readonly else?: readonly (Operation | RangeOperation)[];
 }
 
 /** The result of a transaction. */

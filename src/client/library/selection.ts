@@ -1,4 +1,5 @@
 /** Reads which keys a listing, a watch or `deleteRange` selects. @module */
+import type { RangeBounds } from "../../protocol/request.ts";
 import type { DeleteRangeOptions } from "./kv_types.ts";
 import { BOUNDS, describe, type Method, plainOptions } from "./options.ts";
 import { refuse } from "./quartet_error.ts";
@@ -20,6 +21,15 @@ export function selectionOf<Options extends object>(
   return joined as Options;
 }
 
+/** Throws `QuartetError` for a bound without a value, because a delete without that bound would reach other keys. */
+export function refuseEmptyBounds(range: RangeBounds): void {
+  const name = BOUNDS.find((each) => each in range && (range[each] ?? "") === "");
+  if (name === undefined) return;
+  refuse(
+    `${name} is ${describe(range[name])}; give it a value, or leave it out to delete without this bound`,
+  );
+}
+
 /** Checks the argument of `deleteRange`, which must say which keys it means. Throws `QuartetError`. */
 export function deletedRangeOf(given: DeleteRangeOptions): DeleteRangeOptions {
   const needed =
@@ -28,11 +38,7 @@ export function deletedRangeOf(given: DeleteRangeOptions): DeleteRangeOptions {
   const range = plainOptions("deleteRange", given);
   const { all } = range;
   const bounds = BOUNDS.filter((name) => name in given);
-  for (const name of bounds) {
-    const value = range[name];
-    if (value !== undefined && value !== "") continue;
-    refuse(`${name} is ${describe(value)}; give it a value, or leave it out to delete without this bound`);
-  }
+  refuseEmptyBounds(given);
   if (all === undefined && bounds.length === 0) refuse(needed);
   if (all !== undefined && all !== true) refuse(`all is ${describe(all)}; ${needed}`);
   if (all && bounds.length > 0) {

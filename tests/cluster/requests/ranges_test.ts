@@ -52,3 +52,19 @@ clusterTest("delete refuses a bound outside its prefix", {
   const proper = await cluster.expectExit("delete --prefix log/ --after log/2025 --yes", 0);
   assertMatch(proper.stderr, /^ok +deleted 1 key/);
 });
+
+clusterTest("delete removes a strong range with one request", {
+  ...OPTIONS,
+  keyspaces: { main: { keys: "byte", mode: "strong", replication: 1 } },
+}, async (cluster) => {
+  for (const key of [0, 9, 10, 255]) await cluster.expectExit(`put ${key} x`, 0);
+  assertStringIncludes((await cluster.expectExit("delete --after 0", 2)).stderr, "3 keys of main after 0");
+  await cluster.expectExit("delete --before x --yes", 2);
+  const { stdout } = await cluster.expectExit("delete --after 0 --before 256 --yes --json", 0);
+  assertEquals(JSON.parse(stdout).deleted, 3);
+  assertStringIncludes(
+    (await cluster.expectExit("delete --all --keyspace main --yes", 0)).stderr,
+    "deleted 1 key",
+  );
+  assertMatch((await cluster.expectExit("status --json", 0)).stdout, /"range_deletes":\s*[23]/);
+});

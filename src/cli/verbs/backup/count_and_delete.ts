@@ -5,11 +5,12 @@ import { writeLevel } from "../../../backup/write.ts";
 import { fail, type Result } from "../../../base/failure.ts";
 import { type Deleter, deleteRange } from "../../../client/delete_range.ts";
 import { boundOutsidePrefix } from "../../../protocol/range_bounds.ts";
+import { TIMEOUT_MS_MAX } from "../../../client/library/call.ts";
 import { orThrow, QuartetError } from "../../../client/library/quartet_error.ts";
 import { countRange } from "../../../client/ranges.ts";
 import { ERRORS } from "../../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../../protocol/failure.ts";
-import { BASE_FORMAT, BULK_FORMAT } from "../../../protocol/format.ts";
+import { present } from "../../../protocol/fields.ts";
 import type { Level } from "../../../protocol/level.ts";
 import { UsageError, wordCountError } from "../../text/arguments.ts";
 import { EMPTYING_ADVICE } from "../../text/habits.ts";
@@ -58,8 +59,8 @@ const BOUNDS_WIDTH_MAX = 20;
 const RANGE_HELP =
   `With --prefix, --after or --before there is no KEY: it deletes what the verb keys lists with the same prefix and bounds.
 --all empties the keyspace that --keyspace names. Both forms count the keys and ask first, and then delete them,
-by default at QUORUM or above. This is not atomic, and also deletes the keys of locks. After a failure or Ctrl-C, run the
-same command again.`;
+also the keys of locks. In a strong keyspace this is atomic. An eventual one deletes in batches, by default at QUORUM or
+above. After a failure or Ctrl-C, run the same command again.`;
 
 /** The bounds of a range of keys. Both are exclusive. */
 interface Bounds {
@@ -183,7 +184,7 @@ async function countKeys(job: Job, part: BoundedPart, separator?: string): Promi
   if (after !== undefined || before !== undefined) phase.total = undefined;
   const show = job.progress.begin(phase);
   const range = { keyspace, prefix, after, before, separator, level };
-  const mayAskCount = part.keyspace.mode === "strong" && (job.agreed.format ?? BASE_FORMAT) >= BULK_FORMAT;
+  const mayAskCount = part.keyspace.mode === "strong" && job.hasBulk;
   let counted = 0;
   const onCount = (count: number): boolean => {
     counted = count;
@@ -227,7 +228,17 @@ async function deleteKeys(job: Job, part: BoundedPart, total: number | undefined
       show(count);
     },
   };
+  const isAtomic = part.keyspace.mode === "strong" && job.hasBulk;
   await job.writeUntilStopped(async () => {
+    if (isAtomic) {
+      // Let the library retry for the whole time. A second call would not count the keys that the first has deleted.
+      const limits = { timeout_ms: Math.min(cluster.patienceMs, TIMEOUT_MS_MAX), signal: cluster.stop };
+      const range = (prefix ?? after ?? before) === undefined
+        ? { all: true } as const
+        : present({ prefix, after, before });
+      deleted = await persist(cluster, () => client.deleteRange({ ...range, ...limits }));
+      return;
+    }
     const { failure } = await deleteRange(deleter, { keyspace, prefix, after, before, level });
     if (failure === undefined) return;
     // Report an invalid request as it is, and not as half-done work with the advice to run the command again. That

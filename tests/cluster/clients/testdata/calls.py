@@ -330,6 +330,12 @@ class Arguments(Case):
             ("change", lambda: kv.update("k", later)),
             ("prefix", lambda: kv.scan(None)),
             ("prefix", lambda: kv.delete_prefix("")),
+            ("before", lambda: kv.delete_range(prefix="a", before=None)),
+            ("after", lambda: kv.delete_range(prefix="a", after="")),
+            ("after", lambda: kv.delete_range(prefix="a", after="b")),
+            ("all", lambda: kv.delete_range()),
+            ("all", lambda: kv.delete_range(prefix="a", all=True)),
+            ("before", lambda: kv.txn(then=[{"op": "delete_range", "prefix": "a", "before": None}])),
             ("prefix", lambda: kv.cache(None)),
             ("prefix", lambda: kv.watch("p", key="k")),
             ("limit", lambda: kv.keys(limit=-1)),
@@ -449,7 +455,37 @@ class EverydayCalls(Case):
             kv.delete_prefix(self.key)
             after = kv.session
             self.assertNotEqual(after, before)
-            self.assertEqual((kv.delete_prefix(self.key), kv.session), (0, after))
+            self.assertEqual(kv.delete_prefix(self.key), 0)
+            self.assertNotIn(kv.session, ("", before))
+
+    def test_delete_range_takes_bounds(self):
+        old = Relay(lambda _, body: refusal(400, "unsupported_version") if body.keys() & {"prefix", "after"} else None)
+        for kv in (self.main, self.ledger, self.carts, Client(old.url, "ledger")):
+            keys = [f"{self.key}/{n:03}" for n in range(600)]
+            kv.batch(puts(keys))
+            self.assertEqual(kv.delete_range(prefix=self.key, after=keys[9], before=keys[590]), 580)
+            self.assertRaises(QuartetError, kv.delete_range, after=99, before=keys[5])
+            self.assertEqual(list(kv.keys(self.key)), keys[:10] + keys[590:])
+            self.assertEqual(kv.delete_prefix(self.key), 20)
+
+    def test_transaction_deletes_a_range(self):
+        self.ledger.batch(puts([f"{self.key}/1", f"{self.key}/2"]))
+        _, results = self.ledger.txn(then=[{"op": "delete_range", "prefix": self.key}, *puts([f"{self.key}/3"])])
+        self.assertEqual((results[0]["deleted"], list(self.ledger.keys(self.key))), (2, [f"{self.key}/3"]))
+
+    def test_repeated_range_delete_returns_its_first_count(self):
+        self.ledger.batch(puts([f"{self.key}/1", f"{self.key}/2"]))
+        relay = Relay(lambda *_: "lose the answer" if len(relay.bodies("/keys")) == 1 else None)
+        self.assertEqual(Client(relay.url, "ledger").delete_prefix(self.key), 2)
+        self.assertEqual(len(relay.bodies("/keys")), 2)
+
+    def test_eventual_range_delete_goes_on_after_its_deadline(self):
+        self.main.batch(puts(f"{self.key}/{n}" for n in range(3000)))
+        deadline_in = quartet._Order.deadline_in
+        relay = Relay()
+        with mock.patch("quartet._Order.deadline_in", lambda order, span: deadline_in(order, span / 20)):
+            self.assertEqual(Client(relay.url, "main", timeout=30).delete_prefix(self.key), 3000)
+        self.assertEqual(self.main.count(self.key, level="ALL"), 0)
 
     def test_durations_from_a_deadline_that_is_over_or_near(self):
         self.ledger.put(self.key, "v", ttl=0.0005)
@@ -913,7 +949,7 @@ class LateWrites(Case):
             "expire": lambda kv, key: kv.expire(key, 0.001),
         }
         is_holding = False
-        relay = holding(lambda path, text: is_holding and not path.endswith(("/keys", "/clock", "/register")))
+        relay = holding(lambda path, text: is_holding and text != "{}" and not path.endswith("/register"))
         for keyspace, name in itertools.product(("main", "carts", "ledger"), firsts):
             if name == "expire" and keyspace != "ledger":
                 continue
