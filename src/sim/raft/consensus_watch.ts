@@ -19,6 +19,7 @@ import type { Ticket } from "../../replica/core/event.ts";
 import type { Machine } from "../../replica/runner.ts";
 import { replicaOf } from "../../replica/strong/member_names.ts";
 import type { GroupObserver } from "../../replica/strong/observer.ts";
+import { FormatWatch } from "./format_watch.ts";
 import { MemberWatch } from "./member_watch.ts";
 import { Replay } from "./replay.ts";
 import { type Report, StoredGroup } from "./stored_group.ts";
@@ -76,6 +77,7 @@ export class ConsensusWatch {
     if (!started.isDamaged()) this.#checkStates(started);
     const unlogged = new UnloggedWatch(started.flushCount, (write) => this.#put(id, write));
     const voter = new VoterWatch(vote, report);
+    const format = new FormatWatch(started.config.format, report);
     const storing = new Map<Ticket, readonly StoreWrite[]>();
     let stepNow: Now = { monotonicMs: 0, wallMs: 0 };
     return {
@@ -104,6 +106,7 @@ export class ConsensusWatch {
         step: (now, event) => {
           stepNow = now;
           voter.onEvent(event);
+          format.onEvent(event);
           unlogged.poll();
           if (event.kind === "stored") {
             if (event.result.kind === "applied") {
@@ -115,6 +118,7 @@ export class ConsensusWatch {
           for (const effect of effects) {
             if (effect.kind === "store") storing.set(effect.ticket, effect.writes);
             else voter.onEffect(effect);
+            format.onEffect(effect);
           }
           return effects;
         },

@@ -17,6 +17,7 @@ import { withFailFast, withOutage } from "./draw_outage.ts";
 import { withPieces } from "./draw_pieces.ts";
 import { withUpdates } from "./draw_updates.ts";
 import { withBusyProgram } from "./draw_programs.ts";
+import { withRanges } from "./draw_ranges.ts";
 import { withLastingTtls, withRenewals } from "./draw_renewals.ts";
 import { drawAbsence, drawCrowded, drawLasting } from "./draw_room.ts";
 import { withScans } from "./draw_scans.ts";
@@ -104,10 +105,14 @@ function drawAnyKind(seed: number, given: DrawOptions): Scenario {
   if (given.lease) return drawLeased(seed, given);
   if (given.restarts) return drawRestarts(seed);
   if (given.scans) return withScans(drawWithOptions(seed, given));
-  if (given.mode === "strong" && !given.faults) return withElections(drawWithOptions(seed, given), 1000);
+  if (given.mode === "strong" && !given.faults) {
+    return withRanges(withElections(drawWithOptions(seed, given), 1000));
+  }
   if (Object.keys(given).length > 0) return drawWithOptions(seed, given);
   const kind = KINDS.find(({ stream, perMille }) => Random.of(seed, stream).chance(perMille));
-  return withSmallStores(withLastingTtls(kind === undefined ? drawOrdinary(seed) : kind.draw(seed)));
+  return withRanges(
+    withSmallStores(withLastingTtls(kind === undefined ? drawOrdinary(seed) : kind.draw(seed))),
+  );
 }
 
 function drawOrdinary(seed: number): Scenario {

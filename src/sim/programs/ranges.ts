@@ -1,0 +1,284 @@
+/**
+ * Programs that delete and count ranges in a strong keyspace, beside the other clients of the scenario.
+ *
+ * They work in rounds, which begin near faults. Each round fills a prefix of its own, and then all programs write, delete
+ * and read its keys at once. After the faults, every round is read again, also from a watch that has followed them all.
+ * @module
+ */
+import type { Random } from "../../base/random.ts";
+import { linearizeRanges } from "../../checker/ranges.ts";
+import { pause } from "../../client/clock.ts";
+import type { KvClient } from "../../client/library/kv_client.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
+import { FIRST_CURSOR } from "../../protocol/cursor.ts";
+import { TRANSACTION_PARTS_MAX, TRANSACTION_RANGE_KEYS_MAX } from "../../protocol/limits.ts";
+import { Application } from "../clients/application.ts";
+import type { Finding, RunResult } from "../run_judges.ts";
+import type { Scenario } from "../scenario/scenario.ts";
+import type { LinkOptions } from "../world/sim_link.ts";
+import { SimSockets } from "../world/sim_sockets.ts";
+import { failureOf } from "./invoke.ts";
+import { coversOf, prefixOf, RangeLog, ROOT } from "./range_log.ts";
+
+const PROGRAM_COUNT = 3;
+const ROUNDS_NEAR_FAULTS = 4;
+const OTHER_ROUNDS = 2;
+
+/** The keys that the programs contend for, within the prefix of a round. */
+const NAMES = ["a/1", "a/2", "b", "b/1", "b/2", "c/1"];
+
+/** How many further keys a round has below `b/`. The last number is too many for a range in a transaction. */
+const BALLAST_COUNTS = [0, 0, 0, 0, 0, 0, 0, 20, 20, 100, 300, TRANSACTION_RANGE_KEYS_MAX + 50];
+
+/** A round fills its prefix this long before its programs start. */
+const FILL_MS = 500;
+
+/** The key whose put tells the watch that it has caught up. */
+const END_KEY = `${ROOT}end`;
+
+export interface RangeProgramsOptions extends Omit<LinkOptions, "random"> {
+  readonly scenario: Scenario;
+  readonly keyspace: string;
+  readonly config: () => ClusterConfig;
+}
+
+interface Program {
+  readonly number: number;
+  readonly application: Application;
+  readonly kv: KvClient;
+}
+
+export class RangePrograms {
+  readonly keyspace: string;
+  readonly #options: RangeProgramsOptions;
+  readonly #random: Random;
+  readonly #log: RangeLog;
+  readonly #programs: Program[] = [];
+  readonly #prefixes: string[] = [];
+  readonly #findings: Finding[] = [];
+  #valueCount = 0;
+  /** Whether the watch has reported the whole state since it last started over. */
+  #isWatchCurrent = false;
+  /** When the put of `END_KEY` began, unless the watch was not current then, or has started over since. */
+  #endMs: number | undefined;
+
+  constructor(options: RangeProgramsOptions) {
+    this.keyspace = options.keyspace;
+    this.#options = options;
+    this.#random = options.world.draw("ranges");
+    this.#log = new RangeLog(() => options.world.queue.nowMs);
+  }
+
+  start(): void {
+    const { world: { queue }, scenario: { faults, phases: { faultsMs } } } = this.#options;
+    const random = this.#random;
+    const timesMs = [
+      ...random.shuffle(faults).slice(0, ROUNDS_NEAR_FAULTS).map(({ atMs }) => atMs - random.below(60)),
+      ...Array.from({ length: OTHER_ROUNDS }, () => random.below(faultsMs)),
+    ];
+    this.#spawn(this.#connect().then(() => this.#watch()));
+    for (const atMs of timesMs.filter((each) => each < faultsMs)) {
+      queue.after(Math.max(FILL_MS, atMs - FILL_MS), () => this.#spawn(this.#runRound()));
+    }
+  }
+
+  /** Reads every round again. Requires: all faults have ended. */
+  readAgain(): void {
+    const program = this.#programs[0]!;
+    for (const prefix of this.#prefixes) {
+      this.#spawn(Array.fromAsync(program.kv.scan(prefix, { level: "LINEARIZABLE" })));
+      this.#spawn(this.#count(this.#programs[1]!, prefix, { prefix }));
+    }
+    if (this.#isWatchCurrent) this.#endMs = this.#log.nextMs();
+    this.#spawn(program.kv.put(END_KEY, ""));
+  }
+
+  close(): void {
+    this.#options.world.queue.needsSettling = true;
+    for (const { kv } of this.#programs) kv.close();
+  }
+
+  judge(): Pick<RunResult, "findings" | "overBudgetCount"> {
+    const findings = [...this.#findings];
+    let overBudgetCount = 0;
+    for (const prefix of this.#prefixes) {
+      const calls = this.#log.callsOf(prefix);
+      const verdict = linearizeRanges(calls);
+      this.#options.world.trace(`ranges: ${calls.length} calls on ${prefix}, order ${verdict.outcome}`);
+      if (verdict.outcome === "exhausted") overBudgetCount++;
+      if (verdict.outcome !== "none") continue;
+      const lines = calls.map((call) => {
+        const times = `${call.invokedMs.toFixed(1)} to ${call.endedMs.toFixed(1)} ms`;
+        return `\n${call === verdict.stuckAt ? ">" : " "} program ${call.program}, ${times}, ${call.text}`;
+      });
+      findings.push(this.#findingOf("order", `no order explains the call marked with >:${lines.join("")}`));
+    }
+    return { findings, overBudgetCount };
+  }
+
+  async #connect(): Promise<void> {
+    const { world, keyspace, config } = this.#options;
+    for (let number = 0; number < PROGRAM_COUNT; number++) {
+      const name = `ranges${number}`;
+      const link = new SimSockets({
+        ...this.#options,
+        random: world.draw(`link of ${name}`),
+        pausedMs: () => 0,
+        receive: (action) => application.receive(action),
+      });
+      const observer = this.#log.observerOf(number);
+      const application: Application = new Application(world, { name, link, observer, onBusy(): void {} });
+      this.#programs.push({
+        number,
+        application,
+        kv: await application.connect(config().members, { keyspace, lazy: true }),
+      });
+    }
+  }
+
+  async #runRound(): Promise<void> {
+    const round = this.#prefixes.length;
+    const prefix = prefixOf(round);
+    this.#prefixes.push(prefix);
+    const filler = this.#random.pick(this.#programs);
+    this.#fill(filler, prefix);
+    await pause(filler.application, FILL_MS);
+    for (const program of this.#programs) this.#spawn(this.#contend(program, prefix));
+    if (this.#random.chance(300)) await this.#deleteLock(`round ${round}`);
+  }
+
+  #fill({ kv }: Program, prefix: string): void {
+    const { cluster, network } = this.#options.scenario;
+    // Keep the round small on a slow link, and where a range delete may be many transactions, in too many orders.
+    const isSmall = network.bytesPerSecond !== undefined || cluster.oldFormat;
+    const ballastCount = this.#random.pick(isSmall ? [0, 20] : BALLAST_COUNTS);
+    const names = [...NAMES, ...Array.from({ length: ballastCount }, (_, at) => `b/1/${at}`)];
+    const puts = names.map((name) => this.#putOf(prefix + name));
+    this.#spawn((async () => {
+      while (puts.length > 0) await kv.transaction({ then: puts.splice(0, TRANSACTION_PARTS_MAX) });
+    })());
+  }
+
+  async #contend(program: Program, prefix: string): Promise<void> {
+    const random = this.#random;
+    for (let left = random.between(3, 6); left > 0; left--) {
+      await pause(program.application, random.pick([0, 0, 1, 5, 30, 200]));
+      const call = this.#spawn(this.#call(program, prefix));
+      if (random.chance(800)) await call;
+    }
+  }
+
+  #call(program: Program, prefix: string): Promise<unknown> {
+    const random = this.#random;
+    const { kv } = program;
+    const key = prefix + random.pick(NAMES);
+    const range = random.pick([
+      { prefix },
+      { prefix: prefix + random.pick(["a/", "b", "b/", "b/1"]) },
+      { prefix, after: key },
+      { prefix, before: key },
+      { after: prefix + random.pick(NAMES.slice(0, 3)), before: prefix + random.pick(NAMES.slice(3)) },
+    ]);
+    // Give some writes too little time, so that they may still happen when their program goes on.
+    const limit = { timeout_ms: random.chance(200) ? random.pick([2, 10, 50]) : undefined };
+    const read = { level: "LINEARIZABLE" } as const;
+    const put = this.#putOf(key);
+    const remove = { op: "delete_range", ...range } as const;
+    return random.pick<() => Promise<unknown>>([
+      () => kv.put(key, put.value, limit),
+      () => kv.put(key, put.value, limit),
+      () => kv.put(key, put.value, { ttl_ms: random.pick([20, 300, 2000]) }),
+      () => kv.deleteRange({ ...range, ...limit }),
+      () => kv.deleteRange({ ...range, ...limit }),
+      () => kv.transaction({ then: [remove, put, this.#putOf(`${key}/new`)] }, limit),
+      () => kv.transaction({ then: [{ op: "get", key }, remove, { op: "get", key }] }, limit),
+      () => this.#count(program, prefix, range),
+      () => this.#count(program, prefix, range),
+      () => Array.fromAsync(kv.scan({ prefix, reverse: random.chance(500), ...read })),
+      () => kv.get(key, read),
+    ])();
+  }
+
+  #putOf(key: string): { readonly op: "put"; readonly key: string; readonly value: string } {
+    return { op: "put", key, value: `r${this.#valueCount++}` };
+  }
+
+  async #count(
+    { number, kv }: Program,
+    prefix: string,
+    range: { prefix?: string; after?: string; before?: string },
+  ): Promise<void> {
+    const invokedMs = this.#log.nextMs();
+    const count = await kv.count({ ...range, level: "LINEARIZABLE" });
+    // Leave out a count that may have listed its keys, as it does at an older replica. Each page is then judged alone.
+    const mayHaveListed = (this.#log.scannedMs.get(number) ?? 0) > invokedMs;
+    if (mayHaveListed) return;
+    const steps = [{ op: "count", covers: coversOf(range), count }] as const;
+    this.#log.add(prefix, {
+      program: number,
+      invokedMs,
+      steps,
+      text: `count ${JSON.stringify(range)}: ${count}`,
+    });
+  }
+
+  /** Deletes the keys of a lock that one program holds and another waits for. The holder must then be unable to write. */
+  async #deleteLock(name: string): Promise<void> {
+    const [holder, waiter, deleter] = this.#random.shuffle(this.#programs) as [Program, Program, Program];
+    const terms = { ttl_ms: 2000, timeout_ms: 3000 };
+    const lock = await holder.kv.lock(name, terms);
+    try {
+      this.#spawn(waiter.kv.withLock(name, terms, () => {}));
+      await pause(deleter.application, this.#random.pick([0, 20, 700]));
+      await deleter.kv.deletePrefix(`lock/${name}/`);
+      const { succeeded } = await holder.kv.transaction({ if: [lock.condition] });
+      if (succeeded) {
+        this.#findings.push(this.#findingOf("lock", `the lock ${name} is held after its keys were deleted`));
+      }
+    } finally {
+      await lock.release();
+    }
+  }
+
+  /** Keeps a copy of all rounds until `END_KEY` is written, and records that copy as a read of each round. */
+  async #watch(): Promise<void> {
+    const { number, kv } = this.#programs.at(-1)!;
+    const copy = new Map<string, string>();
+    const changes = kv.watch(ROOT, {
+      after: FIRST_CURSOR,
+      onReset: () => {
+        copy.clear();
+        this.#isWatchCurrent = false;
+        this.#endMs = undefined;
+      },
+      onProgress: ({ next }) => this.#isWatchCurrent = next !== FIRST_CURSOR,
+    });
+    for await (const { key, value } of changes) {
+      if (key === END_KEY) return this.#addCopy(number, copy);
+      if (value === undefined) copy.delete(key);
+      else copy.set(key, value);
+    }
+  }
+
+  #addCopy(program: number, copy: ReadonlyMap<string, string>): void {
+    const invokedMs = this.#endMs;
+    if (invokedMs === undefined) return;
+    for (const prefix of this.#prefixes) {
+      const covers = coversOf({ prefix });
+      const found = new Map([...copy].filter(([key]) => covers(key)));
+      const text = `the copy of a watch: ${JSON.stringify([...found]).slice(0, 200)}`;
+      this.#log.add(prefix, { program, invokedMs, steps: [{ op: "list", covers, found }], text });
+    }
+  }
+
+  /** Lets work run in the background. The log has the failures of its calls, and any other error is a violation. */
+  #spawn(work: Promise<unknown>): Promise<unknown> {
+    const { world } = this.#options;
+    world.queue.needsSettling = true;
+    return work.catch(failureOf).catch((error) => world.violate("throw", `uncaught error: ${error}`));
+  }
+
+  #findingOf(kind: string, text: string): Finding {
+    return { judge: "ranges", kind, sentence: `in keyspace ${this.keyspace}, ${text}`, operations: [] };
+  }
+}
