@@ -54,25 +54,17 @@ clusterTest("concurrent reads that find the same damage cause one restart, also 
   const keys = Array.from({ length: 200 }, (_, i) => `k${i}`);
   await Promise.all(keys.map((key) => client.expect("r1", { op: "put", key, value: key.repeat(20) })));
   const directory = cluster.dataDirectory("r2");
-  // The values of a strong keyspace are stored a second after its log.
-  const isStored = async (): Promise<boolean> => {
-    const logs = [...Deno.readDirSync(directory)].filter(({ name }) => /^(log|table)-/.test(name));
-    const texts = await Promise.all(logs.map(({ name }) => Deno.readFile(join(directory, name))));
-    return texts.some((bytes) => new TextDecoder("latin1").decode(bytes).includes("dmain\0k199"));
-  };
-  await eventually(isStored, { withinMs: 20_000, what: "r2 stores the values" });
-  await cluster.stop("r2");
-  const { file, offset } = await dataBlockIn(directory);
-  await flipBit(join(directory, file), offset);
-  await cluster.start("r2");
   const isWhole = async (key: string): Promise<boolean> => {
     const result = await client.ask("r2", { op: "get", key, level: "ONE" });
     return result.ok && result.value.kind === "value" && result.value.value === key.repeat(20);
   };
-  await eventually(async () => (await Promise.all(keys.map(isWhole))).every((each) => each), {
-    withinMs: 30_000,
-    what: "r2 has all values",
-  });
+  const areWhole = async (): Promise<boolean> => (await Promise.all(keys.map(isWhole))).every((each) => each);
+  await eventually(areWhole, { withinMs: 20_000, what: "r2 applies the entries" });
+  await cluster.stop("r2");
+  const { file, offset } = await dataBlockIn(directory);
+  await flipBit(join(directory, file), offset);
+  await cluster.start("r2");
+  await eventually(areWhole, { withinMs: 30_000, what: "r2 has all values" });
   assertEquals(cluster.deaths, []);
 });
 
