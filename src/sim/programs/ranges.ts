@@ -10,7 +10,7 @@ import { linearizeRanges } from "../../checker/ranges.ts";
 import { pause } from "../../client/clock.ts";
 import type { KvClient } from "../../client/library/kv_client.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
-import { FIRST_CURSOR } from "../../protocol/cursor.ts";
+import { FIRST_CURSOR, parseCursor } from "../../protocol/cursor.ts";
 import { TRANSACTION_PARTS_MAX, TRANSACTION_RANGE_KEYS_MAX } from "../../protocol/limits.ts";
 import { Application } from "../clients/application.ts";
 import type { Finding, RunResult } from "../run_judges.ts";
@@ -244,24 +244,34 @@ export class RangePrograms {
   async #watch(): Promise<void> {
     const { number, kv } = this.#programs.at(-1)!;
     const copy = new Map<string, string>();
+    let isBetweenRevisions = false;
     const changes = kv.watch(ROOT, {
       after: FIRST_CURSOR,
       onReset: () => {
+        // Judge the copy before it is lost. It may be outdated, but must be a state that the keys once had.
+        if (isBetweenRevisions) this.#addCopy(number, copy, 0);
+        isBetweenRevisions = false;
         copy.clear();
         this.#isWatchCurrent = false;
         this.#endMs = undefined;
       },
-      onProgress: ({ next }) => this.#isWatchCurrent = next !== FIRST_CURSOR,
+      onProgress: ({ next }) => {
+        this.#isWatchCurrent = next !== FIRST_CURSOR;
+        isBetweenRevisions = this.#isWatchCurrent && parseCursor(next)!.key === undefined;
+      },
     });
     for await (const { key, value } of changes) {
-      if (key === END_KEY) return this.#addCopy(number, copy);
-      if (value === undefined) copy.delete(key);
-      else copy.set(key, value);
+      if (key === END_KEY) return this.#addCopy(number, copy, this.#endMs);
+      if (value !== undefined) copy.set(key, value);
+      else if (!copy.delete(key)) {
+        this.#findings.push(
+          this.#findingOf("watch", `a watch reported a delete of ${key}, which had no value`),
+        );
+      }
     }
   }
 
-  #addCopy(program: number, copy: ReadonlyMap<string, string>): void {
-    const invokedMs = this.#endMs;
+  #addCopy(program: number, copy: ReadonlyMap<string, string>, invokedMs: number | undefined): void {
     if (invokedMs === undefined) return;
     for (const prefix of this.#prefixes) {
       const covers = coversOf({ prefix });
