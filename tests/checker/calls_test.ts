@@ -329,6 +329,15 @@ Deno.test("A strong watch has no gap or repeat, and never goes back", () => {
   );
 });
 
+Deno.test("A watch may report the expiry of a value with the stamp of that value, but only once", () => {
+  const put = { atMs: 9, stamp: 1, value: "v" };
+  const expiry = { atMs: 9, stamp: 1, isExpiry: true };
+  const verdicts = [[put, expiry], [put, expiry, expiry], [put, { atMs: 9, stamp: 1 }]].map((changes) =>
+    kinds(judgeWatch({ program: 1, keyspace: "main", key: "k", changes }, []))
+  );
+  assertEquals(verdicts, ["", "repeat", "repeat"]);
+});
+
 Deno.test("A program behind a balancer leaves a replica without a majority", () => {
   const judge = (...replicas: string[]): string =>
     kinds(

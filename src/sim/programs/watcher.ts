@@ -68,14 +68,19 @@ export class Watcher {
     this.lostCursors.push({ program: this.#program, keyspace: this.keyspace, cursor: this.#cursor, atMs });
   }
 
-  #onChange({ key: given, value, version }: WatchChange): void {
+  #onChange({ key: given, value, version, removed }: WatchChange): void {
     const key = String(given);
     const changes = this.#byKey.get(key) ?? [];
     if (changes.length === 0) {
       this.watched.push({ program: this.#program, keyspace: this.keyspace, key, changes });
     }
     this.#byKey.set(key, changes);
-    changes.push({ atMs: this.#application.nowMs(), value, stamp: version?.stamp });
+    changes.push({
+      atMs: this.#application.nowMs(),
+      value,
+      stamp: version?.stamp,
+      isExpiry: removed === "expired",
+    });
   }
 }
 
