@@ -39,6 +39,7 @@ const HARMLESS: Readonly<Partial<Record<BugName, string>>> = {
   log_never_shortened: "the feed log keeps keys that nobody needs",
   no_pause_for_full_member: "a full member is sent the same entries again and again",
   audit_floods_peer: "a peer reads too much at once",
+  stale_expiries_stay: "the expiry index keeps entries of deleted keys",
   meter_keeps_ended_requests: "memory leaks",
   meter_keeps_dropped_keyspaces: "memory leaks",
 };

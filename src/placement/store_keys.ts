@@ -14,6 +14,7 @@
  * "i" keyspace 00 cell key       an index: the keys of a cell, with the cell as two bytes
  * "g" keyspace 00 stamp key      an index: the keys with tombstones, by the stamp of the earliest removal
  * "e" keyspace 00 time key       an index: the keys that expire, by the earliest time (8 bytes, in ms)
+ * "e" 00 keyspace                a range in which that index may have stale entries (replica/expiry/stale_expiries.ts)
  * ```
  * @module
  */
@@ -137,6 +138,14 @@ export function expiryRange(keyspace: string): KeyRange {
 
 /** The range of the expiry index for all keyspaces. */
 export const EXPIRY_RANGE: KeyRange = rangeOf("e");
+
+/** The store key of the note that the expiry index of a keyspace may have stale entries. */
+export function staleNoteKey(keyspace: string): ByteString {
+  return `e\0${keyspace}` as ByteString;
+}
+
+/** The range of all store keys made by `staleNoteKey`. It is a part of `EXPIRY_RANGE`. */
+export const STALE_NOTE_RANGE: KeyRange = rangeOf("e\0");
 
 /** The parts of a store key made by `expiryKey`. */
 export function partsOfExpiryKey(

@@ -1,6 +1,7 @@
 /**
  * An index in the store that lists expiring keys by time, so that expired keys are found without a scan of
- * all keys. The index entries have no values, and change together with the records of the keys.
+ * all keys. The index entries have no values, and change together with the records of the keys. Only a
+ * range delete leaves entries behind for a while (`stale_expiries.ts`).
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -13,8 +14,9 @@ import {
   expiryRange,
   keyOfDataKey,
   partsOfExpiryKey,
+  STALE_NOTE_RANGE,
 } from "../../placement/store_keys.ts";
-import { endOf, entriesOf } from "../../placement/store_pages.ts";
+import { endOf, entriesOf, isInRange } from "../../placement/store_pages.ts";
 import type { PutDerived, StoreReader } from "../../ports.ts";
 import { soonestExpiry } from "../../versions/record.ts";
 
@@ -52,6 +54,8 @@ export class ExpiryIndex {
   #isInvalid = false;
   /** The number of entries that were added since the start. */
   addedCount = 0;
+  /** Whether the store may have a note of stale entries. `StaleExpiries` resets it. */
+  mayHaveNotes = true;
   /**
    * Called when a new entry comes before the position in `#first`, so that its keyspace may be due sooner.
    */
@@ -75,7 +79,10 @@ export class ExpiryIndex {
     newRecord: Uint8Array | undefined,
     put: PutDerived,
   ): void {
-    if (storeKey.charCodeAt(0) !== DATA) return;
+    if (storeKey.charCodeAt(0) !== DATA) {
+      this.mayHaveNotes ||= isInRange(STALE_NOTE_RANGE, storeKey);
+      return;
+    }
     const before = old && soonestExpiry(old);
     const after = newRecord && soonestExpiry(newRecord);
     if (before === after) return;

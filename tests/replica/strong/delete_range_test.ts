@@ -156,6 +156,7 @@ Deno.test("A transaction whose range deletes have too many keys together writes 
 Deno.test("H19: a repeated range delete returns its first count and erases nothing, also after a restart or snapshot", () => {
   const group = new Group();
   const { cluster } = group;
+  for (const { disk } of cluster.stages.values()) disk.keepsMemtable = true;
   group.ask({ op: "register", client: "c" });
   group.put(["a/1", "a/2"]);
   assertEquals(group.delete({ prefix: "a/", once: ONCE }), 2);
@@ -164,6 +165,7 @@ Deno.test("H19: a repeated range delete returns its first count and erases nothi
   cluster.tick(1500);
   for (const id of cluster.stages.keys()) cluster.restart(id);
   cluster.tick(2000);
+  assertEquals(group.keys(), ["a/1"]);
   assertEquals(group.delete({ prefix: "a/", once: ONCE }), 2);
   group.ask({ op: "transfer", to: "r1" });
   cluster.crash("r3");
@@ -210,6 +212,76 @@ Deno.test("Expired values do not count as deleted, and later writes of the range
   cluster.tick(100);
   assertMatch(JSON.stringify(leader.reply(deletion)), /"deleted":1,/);
   assertEquals(group.keys({ after: "1" }), ["a/next", "b"]);
+});
+
+/** The entries of the expiry index on each replica, with its notes. */
+function indexSizes({ cluster }: Group): number[] {
+  return [...cluster.stages.values()].map(({ disk }) => disk.keys("e").length);
+}
+
+Deno.test("A stale entry of the expiry index never removes a newer value", () => {
+  const group = new Group();
+  const { leader, cluster } = group;
+  group.put(numbered("a/", 100), 200);
+  group.delete({ prefix: "a/" });
+  group.put(["a/0001"]);
+  group.put(["a/0002"], 60_000);
+  group.put(["a/0003"], 200);
+  assert(leader.disk.keys("e").length > 100, "the entries are still there");
+  for (const stage of cluster.stages.values()) stage.nowMs += 250;
+  cluster.tick(1500);
+  assertEquals(group.keys({ level: "ONE" }), ["a/0001", "a/0002"]);
+  assertEquals(indexSizes(group), [1, 1, 1]);
+});
+
+Deno.test("Every replica removes its stale entries long before they are due, also after a crash, and then rests", () => {
+  const group = new Group();
+  const { cluster } = group;
+  group.put([...numbered("a/", 600), ...numbered("b/", 600), ...numbered("c/", 70)], 3_600_000);
+  assertEquals(group.delete({ before: "a/0010" }), 10);
+  assertEquals(group.leader.disk.keys("e").length, 1260, "a few keys leave no stale entries");
+  group.delete({ prefix: "b/" });
+  cluster.tick(10);
+  group.delete({ prefix: "a/" });
+  group.leader.disk.flushMemtable();
+  cluster.tick(10);
+  cluster.stage("r3").disk.flushMemtable();
+  cluster.restart("r3");
+  cluster.tick(3000);
+  assertEquals(indexSizes(group), [70, 70, 70]);
+  assert(group.leader.restMs() > 0);
+});
+
+Deno.test("Replicas that have no memory for puts admit range deletes", () => {
+  const group = new Group();
+  group.put(["a/1", "b"]);
+  for (const stage of group.cluster.stages.values()) {
+    stage.memory = { kind: "memory", limitBytes: 1e9, usedBytes: 0.8e9 };
+  }
+  group.cluster.tick(100);
+  assert(!group.ask({ op: "put", key: "c", value: "v" }).ok);
+  assertEquals(group.delete({ prefix: "a/" }), 1);
+  assertEquals(group.transact({ op: "delete_range", prefix: "b" }), [1]);
+});
+
+Deno.test("A range delete that has waited is dropped when its leader is replaced, and so erases no later put", () => {
+  const group = new Group();
+  const { leader, cluster } = group;
+  group.put(numbered("a/", 600), 200);
+  cluster.tick(50);
+  for (const stage of cluster.stages.values()) stage.nowMs += 200;
+  const deletion = leader.request(PREFIX);
+  // The others get the first removal of expired values, but the leader does not learn that.
+  cluster.isCarried = ({ to }) => to !== leader.id;
+  cluster.carry();
+  cluster.isCarried = ({ from, to }) => to !== leader.id && from !== leader.id;
+  cluster.tick(4000);
+  assertEquals(leader.outcome(deletion), "timeout indefinite");
+  group.put(["a/next"]);
+  cluster.isCarried = () => true;
+  group.ask({ op: "transfer", to: leader.id });
+  cluster.tick(2000);
+  assertEquals(group.keys(), ["a/next"]);
 });
 
 Deno.test("A scan of a snapshot still has a range that is deleted meanwhile", () => {

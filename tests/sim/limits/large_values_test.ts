@@ -112,6 +112,16 @@ bulkTest(
   },
 );
 
+bulkTest("A range delete, also just after a restart,", STRONG, async (cluster) => {
+  await fill(cluster, { ttl_ms: 1e9 });
+  // Empty the Raft log, which a start reads at once.
+  await cluster.request({ op: "compact" }, { through: "r2" });
+  cluster.fault({ kind: "kill", replicas: ["r2"], forMs: 100 });
+  await cluster.advance(50);
+  await cluster.request({ op: "delete_range", keyspace: "docs", prefix: "doc" }, { through: "r1" });
+  await assertHeld(cluster, 0);
+});
+
 bulkTest("The audit of a move", { ...EVENTUAL, partitioner: "all" }, async (cluster) => {
   await fill(cluster);
   cluster.fault({ kind: "slow_link", replicas: ["r2"], delayMs: 30 });

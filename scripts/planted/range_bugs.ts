@@ -1,0 +1,85 @@
+/** Bugs in the range deletes of strong keyspaces. @module */
+import type { Bug } from "./bug.ts";
+
+const draw = { mode: "strong" } as const;
+const test = "tests/replica/strong/delete_range_test.ts";
+const STATE_MACHINE = "replica/strong/state/state_machine.ts";
+const SERVING = "replica/strong/requests/serving.ts";
+
+/** The bugs, by name. */
+export const RANGE_BUGS = {
+  /** The key in `after` is deleted too. */
+  range_includes_bound: {
+    changes: [{
+      file: "replica/core/pages.ts",
+      find: "begin = `${at.value}\\0` as ByteString;",
+      put: "begin = at.value;",
+    }],
+    draw,
+    test,
+    testName: "between its bounds",
+  },
+  /** A range delete that is in the log twice erases the puts between its entries. */
+  range_deleted_again: {
+    changes: [{
+      file: STATE_MACHINE,
+      find: "if (once === undefined) return this.#change(command);",
+      put: 'if (once === undefined || command.op === "delete_range") return this.#change(command);',
+    }],
+    draw,
+    test,
+    testName: "returns its first count",
+  },
+  /** A start skips the range deletes among the entries that it applies again. */
+  range_delete_not_replayed: {
+    changes: [{
+      file: "replica/strong/state/applied_state.ts",
+      find: "for (const entry of entries) this.#applyNext(entry);",
+      put: "for (const entry of entries) " +
+        'this.#applyNext(entry.command?.op === "delete_range" ? { term: entry.term } : entry);',
+    }],
+    draw,
+    test,
+    testName: "returns its first count",
+  },
+  /** A get in a transaction finds a key that an earlier operation has deleted with its range. */
+  range_in_transaction_unseen: {
+    changes: [{
+      file: "replica/strong/state/transaction.ts",
+      find: "if (written === undefined) return values.get(key);",
+      put: "if (written === undefined || (deletedCount > 0 && !written.value)) return values.get(key);",
+    }],
+    draw,
+    test,
+    testName: "see its earlier range deletes",
+  },
+  /** The search for stale entries also removes those of newer values, which then never expire unless they are read. */
+  stale_search_removes_current: {
+    changes: [{
+      file: "replica/expiry/stale_expiries.ts",
+      find: "if (isCurrent) continue;",
+      put: "void isCurrent;",
+    }],
+    draw,
+    test,
+    testName: "never removes a newer value",
+  },
+  /** The expiry index keeps the entries of a deleted range. */
+  stale_expiries_stay: {
+    changes: [{
+      file: STATE_MACHINE,
+      find: "noteRangeRemoval(this.#store, this.#keyspace.name, range);",
+      put: "",
+    }],
+    draw,
+    test,
+    testName: "removes its stale entries",
+  },
+  /** A put enters the log before an earlier range delete that waits for the removal of expired values. */
+  put_overtakes_range: {
+    changes: [{ file: SERVING, find: "return this.#order.add(pending, propose);", put: "return propose();" }],
+    draw,
+    test,
+    testName: "later writes of the range wait",
+  },
+} satisfies Readonly<Record<string, Bug>>;
