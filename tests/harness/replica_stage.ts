@@ -177,6 +177,7 @@ export class ReplicaStage {
     const leaves = leavesOf(config, { write: () => {} });
     this.disk.recover(leaves, config);
     this.#replica = new Replica({
+      space: this.disk.space,
       config,
       start,
       id,

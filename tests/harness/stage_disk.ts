@@ -85,6 +85,9 @@ export class StageDisk implements Store {
   /** The durable values of the keys that unlogged writes have changed. */
   readonly #durable = new Map<ByteString, Uint8Array | undefined>();
   readonly #owners = new Map<string, () => void>();
+  /** What the store reports of its reserve. It does not follow `roomBytes`. */
+  readonly space = { spareBytes: Infinity, marginBytes: 0 };
+
   readonly reader: StoreView & { isBackedUp: boolean } = {
     isBackedUp: false,
     replace: (key, value) => {

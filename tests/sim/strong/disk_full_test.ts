@@ -152,15 +152,16 @@ Deno.test("H20: a watch through a replica with a full disk says that changes may
 
 Deno.test("H20: if no disk has room for the state, the leadership seldom changes", () => {
   const cluster = ledCluster(SMALL_SEGMENT);
-  for (const { disk } of cluster.stages.values()) disk.roomBytes = 11_000;
-  for (let i = 0; i < 10; i++) {
-    cluster.stage("r1").request({ op: "put", key: `k${i}`, value: "x".repeat(7000) });
-    cluster.tick(100);
+  for (const { disk } of cluster.stages.values()) disk.reader.isBackedUp = true;
+  // This entry is committed, but no member can apply it.
+  put(cluster, "r1", "k", 100, "x");
+  for (const { disk } of cluster.stages.values()) {
+    Object.assign(disk.space, { spareBytes: 0, marginBytes: 1e6 });
   }
   const termOf = (): number => cluster.stage("r1").status().groups![0]!.term;
   const term = termOf();
   cluster.tick(20_000);
-  assert(termOf() - term <= 4, `${termOf() - term} elections in 20 seconds`);
+  assert(termOf() - term >= 1 && termOf() - term <= 4, `${termOf() - term} elections in 20 seconds`);
 });
 
 Deno.test("H20: while most disks are full no write is acknowledged, and writes continue when there is room", () => {
