@@ -1,6 +1,7 @@
-/** `--features`: batches, folders, locks and range deletes in a strong keyspace, beside etcd. @module */
+/** `--features`: batches, counts, folders, locks and range deletes in a strong keyspace, beside etcd. @module */
 import { join } from "@std/path";
 import { connect } from "../../src/client/library/connect.ts";
+import type { KvClient } from "../../src/client/library/kv_client.ts";
 import { plural } from "../report/plural.ts";
 import { ROOT } from "../repository.ts";
 import { LEDGER } from "./dialects.ts";
@@ -15,12 +16,17 @@ const PREFIX = "k/";
 const KEYS_PER_FOLDER = 4;
 const BATCHES_IN_FLIGHT = 4;
 const LOCK_COUNT = 500;
+/** The values of one of quartet's batches have at most about this size. */
+const BATCH_BYTES = 200_000;
 
 /** The jobs in the terms of one store. */
 interface Jobs {
-  /** The number of puts in one batch. */
+  /** The number of keys in one batch. */
   readonly batchSize: number;
   putBatch(keys: readonly string[], value: string): Promise<unknown>;
+  /** Resolves to the values. */
+  getBatch(keys: readonly string[]): Promise<(string | undefined)[]>;
+  count(): Promise<number>;
   /** Resolves to the number of folders. */
   listFolders?(): Promise<number>;
   lockAndRelease(): Promise<unknown>;
@@ -31,6 +37,8 @@ interface Jobs {
 /** The times of one round on a new cluster, in milliseconds. */
 interface Sample {
   readonly putMs: number;
+  readonly getMs: number;
+  readonly countMs: number;
   readonly foldersMs: number | undefined;
   readonly lockMs: number;
   readonly deleteMs: number;
@@ -53,13 +61,19 @@ export async function measureFeatures(given: BenchOptions): Promise<Report> {
     return [own, spreadText(spreadOf(theirs), digits), spreadText(ratioOf(theirs, ours), 2)];
   };
   return tableReport({
-    remarks: [`${keyCount} keys, values of ${valueSizes[0]} bytes, ${plural(rounds, "round")}`],
+    remarks: [
+      `${keyCount} keys, values of ${valueSizes[0]} bytes, ${plural(rounds, "round")}${
+        options.isLibrary ? ", quartet through the library" : ""
+      }`,
+    ],
     titles: ["ms, median (min–max)", STRONG.name, ETCD.name, "ratio"],
     rows: [
       [`list ${folderCountOf(keyCount)} folders`, ...cells("foldersMs", 0)],
       ["take and release a free lock", ...cells("lockMs", 2)],
       ["delete all keys by their prefix", ...cells("deleteMs", 0)],
       ["put all keys in batches", ...cells("putMs", 0)],
+      ["get all keys in batches", ...cells("getMs", 0)],
+      ["count all keys", ...cells("countMs", 1)],
     ],
   });
 }
@@ -75,10 +89,24 @@ async function takeSample(store: Store, options: BenchOptions): Promise<Sample> 
   });
   const leader = await system.leader!();
   const { host, port, httpPort } = system.places.find(({ id }) => id === leader)!;
-  const jobs = store === ETCD
-    ? etcdJobs(`${host}:${port}`)
-    : quartetJobs(`${host}:${port}`, `${host}:${httpPort}`);
-  const putMs = await timeOf(() => putAll(jobs, keyCount, "v".repeat(valueSizes[0]!)));
+  const value = "v".repeat(valueSizes[0]!);
+  await using kv = store === ETCD
+    ? undefined
+    : await connect({ addresses: `${host}:${port}`, keyspace: LEDGER });
+  const jobs = kv === undefined ? etcdJobs(`${host}:${port}`) : {
+    ...quartetJobs(kv, `${host}:${httpPort}`),
+    ...(options.isLibrary && libraryJobs(kv)),
+    batchSize: Math.max(1, Math.min(1000, Math.floor(BATCH_BYTES / value.length))),
+  };
+  const putMs = await timeOf(() => inBatches(jobs, keyCount, (keys) => jobs.putBatch(keys, value)));
+  const getBatch = async (keys: readonly string[]): Promise<void> => {
+    const foundCount = (await jobs.getBatch(keys)).filter((found) => found === value).length;
+    if (foundCount !== keys.length) {
+      throw new Error(`a batch has found ${foundCount} of ${keys.length} values`);
+    }
+  };
+  const getMs = await timeOf(() => inBatches(jobs, keyCount, getBatch));
+  const countMs = await timeOf(jobs.count, keyCount);
   const foldersMs = jobs.listFolders && await timeOf(jobs.listFolders, folderCountOf(keyCount));
   const takeLocks = async (): Promise<void> => {
     for (let count = 0; count < LOCK_COUNT; count++) await jobs.lockAndRelease();
@@ -86,18 +114,22 @@ async function takeSample(store: Store, options: BenchOptions): Promise<Sample> 
   // Do not time the first locks, which run while the code is compiled and the store is still busy with the puts.
   await takeLocks();
   const lockMs = await timeOf(takeLocks) / LOCK_COUNT;
-  return { putMs, foldersMs, lockMs, deleteMs: await timeOf(jobs.deletePrefix, keyCount) };
+  return { putMs, getMs, countMs, foldersMs, lockMs, deleteMs: await timeOf(jobs.deletePrefix, keyCount) };
 }
 
-async function putAll(jobs: Jobs, keyCount: number, value: string): Promise<void> {
+async function inBatches(
+  { batchSize }: Jobs,
+  keyCount: number,
+  send: (keys: readonly string[]) => Promise<unknown>,
+): Promise<void> {
   let next = 0;
-  const putBatches = async (): Promise<void> => {
+  const sendBatches = async (): Promise<void> => {
     while (next < keyCount) {
-      const length = Math.min(jobs.batchSize, keyCount - next);
-      await jobs.putBatch(Array.from({ length }, () => keyOf(next++)), value);
+      const length = Math.min(batchSize, keyCount - next);
+      await send(Array.from({ length }, () => keyOf(next++)));
     }
   };
-  await Promise.all(Array.from({ length: BATCHES_IN_FLIGHT }, putBatches));
+  await Promise.all(Array.from({ length: BATCHES_IN_FLIGHT }, sendBatches));
 }
 
 /** Scatters the folders, so that keys are not written in their order. */
@@ -118,20 +150,20 @@ async function timeOf(work: () => Promise<number | void>, expected?: number): Pr
   return performance.now() - beganMs;
 }
 
-function quartetJobs(address: string, httpAddress: string): Jobs {
+function quartetJobs(kv: KvClient, httpAddress: string): Omit<Jobs, "batchSize"> {
   const root = `http://${httpAddress}/v1/keyspaces/${LEDGER}`;
+  const batch = async (requests: object[]): Promise<(string | undefined)[]> => {
+    const url = `http://${httpAddress}/v1/batch?keyspace=${LEDGER}`;
+    const answers = await ask<{ value?: string; error?: object }[]>("POST", url, requests);
+    const failed = answers.find(({ error }) => error !== undefined);
+    if (failed !== undefined) throw new Error(`a request has failed: ${JSON.stringify(failed)}`);
+    return answers.map(({ value }) => value);
+  };
   return {
-    batchSize: 1000,
-    async putBatch(keys, value): Promise<void> {
-      const puts = keys.map((key) => ({ op: "put", keyspace: LEDGER, key, value }));
-      const answers = await ask<{ error?: object }[]>("POST", `http://${httpAddress}/v1/batch`, puts);
-      const failed = answers.find(({ error }) => error !== undefined);
-      if (failed !== undefined) throw new Error(`a put has failed: ${JSON.stringify(failed)}`);
-    },
-    async listFolders(): Promise<number> {
-      await using kv = await connect({ addresses: address, keyspace: LEDGER });
-      return (await Array.fromAsync(kv.keys(PREFIX, { separator: "/" }))).length;
-    },
+    putBatch: (keys, value) => batch(keys.map((key) => ({ op: "put", key, value }))),
+    getBatch: (keys) => batch(keys.map((key) => ({ op: "get", key }))),
+    count: async () => (await ask<{ count: number }>("GET", `${root}/count?prefix=${PREFIX}`)).count,
+    listFolders: async () => (await Array.fromAsync(kv.keys(PREFIX, { separator: "/" }))).length,
     async lockAndRelease(): Promise<void> {
       const { holder } = await ask<{ holder: string }>("POST", `${root}/locks/l/acquire`);
       await ask("POST", `${root}/locks/l/release`, { holder });
@@ -141,9 +173,21 @@ function quartetJobs(address: string, httpAddress: string): Jobs {
   };
 }
 
+/** The bulk jobs as calls of the library, which joins concurrent calls by itself. */
+function libraryJobs(kv: KvClient): Pick<Jobs, "putBatch" | "getBatch" | "count" | "deletePrefix"> {
+  return {
+    putBatch: (keys, value) => Promise.all(keys.map((key) => kv.put(key, value))),
+    getBatch: (keys) => Promise.all(keys.map((key) => kv.get(key))),
+    count: () => kv.count(PREFIX),
+    deletePrefix: () => kv.deletePrefix(PREFIX),
+  };
+}
+
 function etcdJobs(address: string): Jobs {
   const post = <T>(path: string, body: object): Promise<T> =>
     ask<T>("POST", `http://${address}/v3/${path}`, body);
+  // "0" follows "/".
+  const range = { key: btoa(PREFIX), range_end: btoa(PREFIX.replace("/", "0")) };
   return {
     // etcd's default limit for the operations of a transaction.
     batchSize: 128,
@@ -151,15 +195,19 @@ function etcdJobs(address: string): Jobs {
       post("kv/txn", {
         success: keys.map((key) => ({ request_put: { key: btoa(key), value: btoa(value) } })),
       }),
+    async getBatch(keys): Promise<(string | undefined)[]> {
+      type Found = { response_range: { kvs?: { value: string }[] } };
+      const success = keys.map((key) => ({ request_range: { key: btoa(key) } }));
+      const { responses } = await post<{ responses: Found[] }>("kv/txn", { success });
+      return responses.map(({ response_range: { kvs } }) => kvs && atob(kvs[0]!.value));
+    },
+    count: async () =>
+      Number((await post<{ count: string }>("kv/range", { ...range, count_only: true })).count),
     async lockAndRelease(): Promise<void> {
       const { key } = await post<{ key: string }>("lock/lock", { name: btoa("l") });
       await post("lock/unlock", { key });
     },
-    async deletePrefix(): Promise<number> {
-      // "0" follows "/".
-      const range = { key: btoa(PREFIX), range_end: btoa(PREFIX.replace("/", "0")) };
-      return Number((await post<{ deleted: string }>("kv/deleterange", range)).deleted);
-    },
+    deletePrefix: async () => Number((await post<{ deleted: string }>("kv/deleterange", range)).deleted),
   };
 }
 

@@ -59,7 +59,7 @@ const FLAGS: Flags = {
   watches: { value: "COUNT", help: "only measure what COUNT watches of one program cost, beside etcd" },
   features: {
     help:
-      "only time folders, a lock, a range delete and HTTP batches, beside etcd; default: 100000 keys of 8 bytes",
+      "only time batches, a count, folders, a lock and a range delete, beside etcd; default: 100000 keys of 8 bytes",
   },
   sick: { help: "only measure the library while one of three replicas is sick, beside etcd" },
   overload: { help: "only offer three replicas twice their capacity, by default for 30 seconds" },
@@ -163,7 +163,10 @@ export const parseBenchOptions = (args: readonly string[]) => {
   if (["latency", "watches", "features"].includes(mode) && fixed !== undefined) {
     throw new UsageError(`--${mode} and --${fixed} cannot be combined`);
   }
-  const excluded = [mode, "connections"].find((name) => isLibrary && name !== "help" && flags.has(name));
+  const takesLibrary = mode === "help" || mode === "features";
+  const excluded = [...takesLibrary ? [] : [mode], "connections"].find((name) =>
+    isLibrary && flags.has(name)
+  );
   if (excluded !== undefined) throw new UsageError(`--library and --${excluded} cannot be combined`);
   const stray = ["strong", "checkout", "replicas"].find((name) => flags.has(name));
   if (stray !== undefined && mode !== "ycsb" && mode !== "help") {
