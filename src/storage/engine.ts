@@ -249,6 +249,12 @@ export class Engine implements Store {
     for (const table of this.#entries.levels.all) table.close();
   }
 
+  /** Closes the files without storing anything more, so that the next start recovers as after a crash. */
+  abandon(): Promise<void> {
+    this.#stop();
+    return this.close();
+  }
+
   #start(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
@@ -514,9 +520,13 @@ export class Engine implements Store {
   #halt(cause: unknown): void {
     if (this.#state === "halted") return;
     mark("engine: disk failed");
+    this.#stop();
+    this.#options.halt(cause);
+  }
+
+  #stop(): void {
     this.#state = "halted";
     this.#queue = [];
     this.#maintenance.stop();
-    this.#options.halt(cause);
   }
 }

@@ -1,5 +1,5 @@
 /** Tests of tables that were damaged on a real disk, which a running replica notices. @module */
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { join } from "@std/path";
 import type { Block } from "../../../src/storage/table/block.ts";
 import { Cache } from "../../../src/base/cache.ts";
@@ -65,6 +65,43 @@ clusterTest("concurrent reads that find the same damage cause one restart, also 
   await flipBit(join(directory, file), offset);
   await cluster.start("r2");
   await eventually(areWhole, { withinMs: 30_000, what: "r2 has all values" });
+  assertEquals(cluster.deaths, []);
+});
+
+clusterTest("a replica replaces a damaged table that it meets while it applies an entry again", {
+  replicas: 3,
+  keyspaces: { main: { keys: "text", mode: "strong", replication: 3 } },
+  settings: PATIENT,
+}, async (cluster) => {
+  using client = new ClusterClient(cluster, 10_000);
+  const put = async (value: string): Promise<void> => {
+    await client.expect("r1", { op: "put", key: "k", value });
+    await arrival(value);
+  };
+  const arrival = (value: string): Promise<unknown> =>
+    eventually(async () => {
+      const result = await client.ask("r2", { op: "get", key: "k", level: "ONE" });
+      return result.ok && result.value.kind === "value" && result.value.value === value;
+    }, { withinMs: 30_000, what: `r2 has the ${value} value` });
+  await put("old");
+  await cluster.stop("r2");
+  await cluster.start("r2");
+  await put("new");
+  const directory = cluster.dataDirectory("r2");
+  const reply = await client.expect("r2", { op: "status" });
+  assert(reply.kind === "status");
+  const record = new RegExp(`rmain\0k[^}]*"index":${reply.status.groups![0]!.applied},`);
+  const hasCommitIndex = async (): Promise<boolean> => {
+    const logs = [...Deno.readDirSync(directory)].filter(({ name }) => name.startsWith("log-"));
+    const files = await Promise.all(logs.map(({ name }) => Deno.readFile(join(directory, name))));
+    return files.some((bytes) => record.test(new TextDecoder("latin1").decode(bytes)));
+  };
+  await eventually(hasCommitIndex, { withinMs: 20_000, what: "r2 stores the commit index" });
+  await cluster.kill9("r2");
+  const { file, offset } = await dataBlockIn(directory);
+  await flipBit(join(directory, file), offset);
+  await cluster.start("r2");
+  await arrival("new");
   assertEquals(cluster.deaths, []);
 });
 
