@@ -73,15 +73,16 @@ export function hasLongValue(reply: Reply): boolean {
 }
 
 /**
- * Returns an `overloaded` failure to send in place of the reply to a watch, or of a long reply to a get; undefined
- * for any other reply. The failure is definite, because a get or a watch changes nothing.
+ * Returns an `overloaded` failure to send in place of the reply to a watch or a `get_many`, or of a long reply to a
+ * get; undefined for any other reply. The failure is definite, because a get or a watch changes nothing.
  */
 export function shortForwarded(
   { round, reply, isGet }: ForwardedMessage,
   why: string,
 ): ForwardedMessage | undefined {
   if (!reply.ok) return undefined;
-  const isReplaceable = (isGet && hasLongValue(reply.value)) || reply.value.kind === "changes";
+  const isReplaceable = (isGet && hasLongValue(reply.value)) ||
+    ["values", "changes"].includes(reply.value.kind);
   if (!isReplaceable) return undefined;
   return { type: "forwarded", round, reply: fail({ code: "overloaded", message: why }) };
 }

@@ -27,6 +27,12 @@ Deno.test("The reply to a get that cannot be sent is replaced only if it is long
   assertEquals(replacing({ value: "x".repeat(20) }, { isGet: true }), KEPT);
 });
 
+Deno.test("A peer is told that the reply to its get_many cannot be sent, and need not wait for it", () => {
+  const reply = ok({ kind: "values" as const, values: [LONG] });
+  const short = shortForwarded({ type: "forwarded", round: 1, reply }, "no room");
+  assertEquals(short?.reply, fail({ code: "overloaded" as const, message: "no room" }));
+});
+
 Deno.test("H15: the value that a write returns is never replaced by a failure, however long it is", () => {
   for (const value of [String(-(2n ** 63n) + 1n), LONG]) {
     assertEquals(replacing({ value }, { isGet: false }), KEPT, value);
