@@ -51,6 +51,12 @@ export class DataFormat {
     return formatOf(this.#voter.latest) > this.#core.config.format;
   }
 
+  /** Whether a live peer has reported a lower format than this replica's, and so would refuse its commands. */
+  get isAhead(): boolean {
+    const { config, peers } = this.#core;
+    return this.#stored.entries().some(([id, format]) => format < config.format && peers.isAlive(id));
+  }
+
   /** Requires: `Reports` has noted the heartbeat, and its sender is a member. */
   onHeartbeat(from: ReplicaId, { format = BASE_FORMAT, fresh, identity }: ConfigurationReport): void {
     this.#stored.set(from, format);

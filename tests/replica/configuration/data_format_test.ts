@@ -1,9 +1,11 @@
 /** Tests of `src/replica/configuration/data_format.ts`. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { BASE_FORMAT, FORMAT } from "../../../src/protocol/format.ts";
+import { wholeAnswers } from "../../../src/protocol/put_answers.ts";
 import { formatOf } from "../../../src/replica/configuration/stored.ts";
 import { ChangingCluster } from "../../harness/changing_cluster.ts";
 import { known, LOST, MemberStage, STRONG, table } from "../../harness/member_stage.ts";
+import type { ReplicaStage } from "../../harness/replica_stage.ts";
 
 const FRESH = { fresh: true } as const;
 const OLD = { format: BASE_FORMAT };
@@ -101,4 +103,26 @@ Deno.test("A member gets no entries from a leader with the new format until it h
   Object.assign(cluster.stage(late).disk, { isHeld: false }).sync();
   cluster.tick(1000);
   assert(appendCount > 0);
+});
+
+Deno.test("A put_many succeeds through a member that has stored the new format before its leader", () => {
+  const changing = oldCluster();
+  const { cluster } = changing;
+  const stageOf = (role: string): ReplicaStage =>
+    [...cluster.stages.values()].find((stage) => stage.status().groups?.[0]?.role === role)!;
+  const leader = stageOf("leader");
+  const early = stageOf("follower");
+  changing.ask(early.status().id, { op: "put", key: 7, value: "a" });
+  leader.disk.isHeld = true;
+  const change = { content: changing.agreed.content, format: FORMAT };
+  assertEquals(changing.propose(change, early.status().id), undefined);
+  cluster.tick(50);
+  assertEquals([early.status().format, leader.status().format], [FORMAT, BASE_FORMAT]);
+  const id = early.request({ op: "put_many", entries: [[7, "b"], [8, "c"]] });
+  cluster.tick();
+  Object.assign(leader.disk, { isHeld: false }).sync();
+  cluster.tick(1000);
+  const reply = early.reply(id)!;
+  assert(reply.ok && reply.value.kind === "answers", JSON.stringify(reply));
+  assertEquals(wholeAnswers(reply.value.answers).map(({ ok }) => ok), [true, true]);
 });
