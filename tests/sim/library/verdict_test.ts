@@ -262,3 +262,21 @@ Deno.test("The manual prints the example of a verdict as it is tested", async ()
   const example = (await read("verdict_example_test.ts")).split("\n").slice(1).join("\n");
   assertStringIncludes(await read("../../../src/manual/proving.md"), example);
 });
+
+for (const mode of ["strong", "eventual"]) {
+  Deno.test(`Each key of a put_many or get_many that a test sends is judged (${mode})`, async () => {
+    await using cluster = await start(mode === "strong" ? { mode } : { default_level: "QUORUM" });
+    await cluster.request({ op: "put_many", entries: [["a", "1"], ["b", "2"], ["c", "3"]] });
+    await cluster.request({ op: "put_many", entries: [["a", "4"], ["b"], ["", "5"]] });
+    await cluster.request({ op: "get_many", keys: ["a", "c", "none"], versions: true });
+    await (await cluster.connect()).deletePrefix("c");
+    await cluster.get("c");
+    await cluster.advance(3000);
+    for (const model of ["linearizable", "quorum"] as const) assertVerdict(cluster, model, "ok");
+    cluster.partition(["r3"]);
+    await cluster.advance(3000);
+    await cluster.request({ op: "put_many", entries: [["a", "6"]] }, { through: "r1" });
+    await cluster.request({ op: "get_many", keys: ["a"], versions: true, ...ONE }, { through: "r3" });
+    assertVerdict(cluster, "linearizable", "violated");
+  });
+}
