@@ -1,9 +1,11 @@
 /** Tests of `/v1/batch` over a real replica, without sockets. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { encodeText } from "../../src/base/bytes.ts";
-import { fail } from "../../src/base/failure.ts";
+import { fail, ok } from "../../src/base/failure.ts";
 import { batchRoutes } from "../../src/http/routes/batch.ts";
+import { BatchAnswers } from "../../src/http/routes/batch_answers.ts";
 import { BatchRoom, BatchRunner, UNKNOWN_ANSWER_CHARS } from "../../src/http/routes/batch_runner.ts";
+import type { HttpRequest } from "../../src/http/server/exchange.ts";
 import type { Failure } from "../../src/protocol/failure.ts";
 import { BASE_FORMAT, BULK_FORMAT } from "../../src/protocol/format.ts";
 import type { Request } from "../../src/protocol/request.ts";
@@ -223,6 +225,21 @@ Deno.test("Joined puts whose outcome is unknown are not sent again", async () =>
   const body = ["a", "b"].map((key) => ({ op: "put", key, value: "" }));
   const { json } = await http.ask("POST", "/v1/batch?keyspace=ledger", { body });
   assertEquals([json[0].error.code, json[1].error.code, askedCount], ["timeout", "timeout", 1]);
+});
+
+Deno.test("A round of a batch starts at most 128 writes that share no request", () => {
+  const requests = Array.from({ length: 300 }, (_, index) => ({ op: "delete", key: `k${index}` }));
+  const answers = new BatchAnswers({
+    ask: () => new Promise(() => {}),
+    config: electedApi().stage.config,
+    http: {} as HttpRequest,
+    requests,
+    room: new BatchRoom(undefined, 1),
+    isJson: false,
+    session: undefined,
+    parse: ({ key }) => ok({ op: "delete", keyspace: "ledger", key: String(key) }),
+  });
+  assertEquals([...answers.start([...requests.keys()])].length, 128);
 });
 
 Deno.test("A batch of 1024 puts is stored, and its values can be read up to 4 MiB", async () => {

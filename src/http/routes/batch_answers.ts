@@ -20,6 +20,12 @@ const NO_ROOM = errorResponse({
   message: "the response to this batch has reached its size limit; get the key in another batch",
 }).body;
 
+/**
+ * A round ends after this many writes that share no request. Their time limits run together, and each may be slow, for
+ * example if it removes a large value.
+ */
+const LONE_WRITES_MAX = 128;
+
 interface BatchAnswersOptions extends Pick<Backend, "ask" | "config"> {
   readonly http: HttpRequest;
   readonly requests: readonly Fields[];
@@ -49,6 +55,7 @@ export class BatchAnswers {
   *start(round: readonly number[]): Generator<Promise<void>> {
     const { requests, room, config, parse } = this.#options;
     const open: Record<"reads" | "writes", Joined | undefined> = { reads: undefined, writes: undefined };
+    let loneWriteCount = 0;
     for (const index of round) {
       const parsed = parse(requests[index]!, this.session);
       if (!parsed.ok) {
@@ -69,6 +76,8 @@ export class BatchAnswers {
       }
       if (open[kind] === undefined) yield this.#send(index, request);
       else open[kind].add(index, request);
+      if (kind === "writes" && open.writes === undefined) loneWriteCount++;
+      if (loneWriteCount === LONE_WRITES_MAX) break;
     }
     if (open.writes !== undefined) yield this.#sendJoined(open.writes);
     if (open.reads !== undefined) yield this.#sendJoined(open.reads);

@@ -80,7 +80,7 @@ export class BatchRoom {
 export interface BatchWork {
   /** The answers so far. A request that has none after its round runs again. */
   readonly bodies: readonly (string | undefined)[];
-  /** Sends one request to the replica in each step, until all of the round are sent. Yields the end of that request. */
+  /** Sends one request to the replica in each step, and yields the end of that request. May leave out the last ones. */
   start(round: readonly number[]): Iterable<Promise<void>>;
 }
 
