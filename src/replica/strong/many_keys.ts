@@ -8,9 +8,12 @@ import { fitOneEntry, type Settings } from "../../config/cluster.ts";
 import type { StoredValue } from "../../messages/command.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { GET_MANY_CHARS_MAX } from "../../protocol/limits.ts";
+import { GET_MANY_CHARS_MAX, TRANSACTION_PARTS_MAX } from "../../protocol/limits.ts";
 import type { GetManyRequest, PutManyRequest, WireKey } from "../../protocol/request.ts";
 import type { StateMachine } from "./state/state_machine.ts";
+
+/** An entry with more keys than a transaction may replace values of about this size. */
+const REPLACED_BYTES_MAX = 8 * 1024 * 1024;
 
 /** Why the keys of a request cannot be handled together; undefined if they can. */
 export function manyKeysProblem(
@@ -58,6 +61,18 @@ function putsProblem(
   if (fitOneEntry(settings, entries.length, chars)) return undefined;
   const message = `${entries.length} puts with ${chars} characters do not fit into one entry of the log; ` +
     "send fewer in each put_many, and a large value with put";
+  return { code: "too_large", message };
+}
+
+/**
+ * Refuses many puts over large values, because each member would read all those values in one step. Requires: the
+ * request has no `once`, so that no earlier attempt can have happened.
+ */
+export function replacedProblem({ entries }: PutManyRequest, state: StateMachine): Failure | undefined {
+  if (entries.length <= TRANSACTION_PARTS_MAX) return undefined;
+  if (state.estimateBytes(entries.map(([key]) => key)) <= REPLACED_BYTES_MAX) return undefined;
+  const message = `${entries.length} puts would replace too many large values at once; ` +
+    `send at most ${TRANSACTION_PARTS_MAX} in each put_many`;
   return { code: "too_large", message };
 }
 

@@ -159,3 +159,19 @@ for (const [kind, docs] of [["an eventual", EVENTUAL], ["a strong", STRONG]] as 
     await assertHeld(cluster, 0);
   });
 }
+
+Deno.test("Many puts are refused as one entry only if they replace large values", async () => {
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace: { docs: STRONG } });
+  const keysOf = (prefix: string): string[] =>
+    Array.from({ length: 200 }, (_, at) => `${prefix}${1000 + at}`);
+  for (const key of keysOf("large")) {
+    await must(cluster, { op: "put", keyspace: "docs", key, value: VALUE.slice(0, 50_000) });
+  }
+  const outcomeOf = async (keys: readonly string[]): Promise<string> => {
+    const result = await cluster.request({ op: "put_many", entries: keys.map((key) => [key, "v"]) });
+    return result.ok ? "ok" : result.failure.code;
+  };
+  assertEquals(await outcomeOf(keysOf("large")), "too_large");
+  assertEquals(await outcomeOf(keysOf("small")), "ok");
+  assertEquals(await outcomeOf(keysOf("large").slice(0, 128)), "ok");
+});

@@ -143,6 +143,11 @@ export class KeySpans {
     }
   }
 
+  /** The totals of the span that has this key; undefined while that span is unmeasured. */
+  totalsAround(key: ByteString): Totals | undefined {
+    return this.#spans[this.#indexOf(key)]!.totals;
+  }
+
   /** The totals of a range. Reads whatever is unmeasured in it, however long that takes. */
   sum(range: KeyRange): Totals {
     return this.#sum(range, Infinity)!.totals;
