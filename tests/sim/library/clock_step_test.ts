@@ -86,6 +86,8 @@ Deno.test("A member that applies a lease late prolongs it by at most clock_skew_
     cluster.fault({ kind: "clock", replicas: ALL, skewMs: earlierStepMs });
     await cluster.advance(2000);
     await holder.keepAlive("other", "up", { ttl: "5m" });
+    // Let all members apply this lease at once, because it shows them that the step has come to stay.
+    await cluster.advance(1000);
     const leader = cluster.leader!;
     const [late, prompt] = ALL.filter((id) => id !== leader) as [string, string];
     cluster.partition([late], [leader, prompt]);
