@@ -25,4 +25,4 @@ export { type BatchResult, QuartetError } from "./quartet_error.ts";
 export type { ErrorCode } from "../../protocol/error_codes.ts";
 export type { Level } from "../../protocol/level.ts";
 export type { Change, OperationResult, Receipt } from "../../protocol/reply.ts";
-export type { Condition } from "../../protocol/request.ts";
+export type { Condition, RangeBounds, RangeOperation } from "../../protocol/request.ts";

@@ -15,6 +15,9 @@ import type { StateMachine } from "./state/state_machine.ts";
 /** An entry with more keys than a transaction may replace values of about this size. */
 const REPLACED_BYTES_MAX = 8 * 1024 * 1024;
 
+/** A longer `get_many` bypasses the key cache, in which its keys would only displace those that are in use. */
+const CACHED_KEYS_MAX = 256;
+
 /** Why the keys of a request cannot be handled together; undefined if they can. */
 export function manyKeysProblem(
   keyspace: Keyspace,
@@ -80,8 +83,9 @@ export function replacedProblem({ entries }: PutManyRequest, state: StateMachine
 export function readValues(state: StateMachine, keys: readonly WireKey[]): (StoredValue | undefined)[] {
   const found: (StoredValue | undefined)[] = [];
   let chars = 0;
+  const isBulk = keys.length > CACHED_KEYS_MAX;
   for (const key of keys) {
-    const stored = state.get(key);
+    const stored = isBulk ? state.getUncached(key) : state.get(key);
     chars += stored?.value.length ?? 0;
     if (chars > GET_MANY_CHARS_MAX) break;
     found.push(stored);
