@@ -1,4 +1,5 @@
 /** Reads which keys a listing, a watch or `deleteRange` selects. @module */
+import { isWireKey } from "../../protocol/fields.ts";
 import type { RangeBounds } from "../../protocol/request.ts";
 import type { DeleteRangeOptions } from "./kv_types.ts";
 import { BOUNDS, describe, type Method, plainOptions } from "./options.ts";
@@ -21,8 +22,10 @@ export function selectionOf<Options extends object>(
   return joined as Options;
 }
 
-/** Throws `QuartetError` for a bound without a value, because a delete without that bound would reach other keys. */
-export function refuseEmptyBounds(range: RangeBounds): void {
+/** Throws `QuartetError` for a bound that is no key. JSON would drop or convert it, and the delete would reach other keys. */
+export function refuseWrongBounds(range: RangeBounds): void {
+  const wrong = BOUNDS.find((each) => !isWireKey(range[each] ?? ""));
+  if (wrong !== undefined) refuse(`${wrong} is ${describe(range[wrong])}; give it a key, or leave it out`);
   const name = BOUNDS.find((each) => each in range && (range[each] ?? "") === "");
   if (name === undefined) return;
   refuse(
@@ -38,7 +41,7 @@ export function deletedRangeOf(given: DeleteRangeOptions): DeleteRangeOptions {
   const range = plainOptions("deleteRange", given);
   const { all } = range;
   const bounds = BOUNDS.filter((name) => name in given);
-  refuseEmptyBounds(given);
+  refuseWrongBounds(given);
   if (all === undefined && bounds.length === 0) refuse(needed);
   if (all !== undefined && all !== true) refuse(`all is ${describe(all)}; ${needed}`);
   if (all && bounds.length > 0) {

@@ -90,11 +90,11 @@ Deno.test("The first call of a lazy client deletes a range with one entry of the
   assertEquals(await applied() - before, 2, "the log has a registration and the delete");
 });
 
-Deno.test("A transaction refuses a range with a bound that has no value", async () => {
+Deno.test("A transaction refuses a range with a bound that is no key", async () => {
   const { cluster, kv } = await start(1);
   await using _ = cluster;
-  for (const before of [undefined, null, "", () => "a/0"]) {
-    const then = [{ op: "delete_range", prefix: "a/", before }] as never;
+  for (const after of [undefined, null, "", () => "a/0", new Date(0), { toJSON: () => undefined }]) {
+    const then = [{ op: "delete_range", after, before: "b" }] as never;
     await assertRejects(() => kv.transaction({ then }), QuartetError);
   }
   assertEquals(await kv.get("a/1"), "old");
