@@ -9,11 +9,13 @@
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
+import { keyOfDataKey } from "../../placement/store_keys.ts";
 import { firstBatchOf, isInRange } from "../../placement/store_pages.ts";
 import type { KeyRange } from "../../ports.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { EXPIRED_KEYS_MAX } from "../../protocol/limits.ts";
+import { BATCH_READ_BYTES, EXPIRED_KEYS_MAX } from "../../protocol/limits.ts";
 import type { WireKey } from "../../protocol/request.ts";
+import { soonestExpiry } from "../../versions/record.ts";
 import type { Core } from "../core/core.ts";
 import { tooFewClocks } from "../core/failures.ts";
 import type { ExpiryIndex } from "../expiry/expiry_index.ts";
@@ -119,6 +121,10 @@ export class Expirations {
       if (isAbandoned()) return;
       if (!group.isServing) return then("lost");
       const page = this.#index.search(keyspace.name, untilMs, { countMax: EXPIRED_KEYS_MAX, from });
+      // Look at the ranges themselves if many values have expired. Otherwise a few keys would wait for all of those.
+      const isLongSearch = from === undefined && page.next !== undefined;
+      const few = isLongSearch ? this.#fewExpiringIn(group, ranges) : undefined;
+      if (few !== undefined) return this.settle(group, few, then);
       const inside = page.due.filter(({ key }) =>
         ranges.some((range) => isInRange(range, keyspace.storeKey(key)))
       );
@@ -132,6 +138,21 @@ export class Expirations {
       });
     };
     settleFrom(undefined);
+  }
+
+  /** The keys in these ranges whose values have an expiry time; undefined if one batch of reads cannot find them all. */
+  #fewExpiringIn(group: Group, ranges: readonly KeyRange[]): WireKey[] | undefined {
+    const keys: WireKey[] = [];
+    const countMax = Math.ceil(EXPIRED_KEYS_MAX / ranges.length);
+    const limits = { countMax, bytesMax: BATCH_READ_BYTES / ranges.length, passedMax: 4 * countMax };
+    for (const range of ranges) {
+      if (group.trySum(range)?.expiringCount === 0) continue;
+      const page = group.state.scan({ ...range, ...limits });
+      if (page.more) return undefined;
+      const expiring = page.entries.filter(({ value }) => soonestExpiry(value) !== undefined);
+      keys.push(...expiring.map(({ key }) => group.keyspace.wireKey(keyOfDataKey(key))));
+    }
+    return keys;
   }
 
   /**
