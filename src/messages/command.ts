@@ -120,7 +120,7 @@ export type Obstacle =
   | "out_of_range"
   /** The results would exceed the size limit in `TransactionCommand.room`. */
   | "too_large"
-  /** The range deletes would remove more than `TRANSACTION_RANGE_KEYS_MAX` keys. */
+  /** The range deletes would remove more than `TRANSACTION_RANGE_KEYS_MAX` keys, or `TRANSACTION_RANGE_CHARS_MAX`. */
   | "too_many_keys";
 
 /** The result of a transaction. */

@@ -3,9 +3,10 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Result } from "../../../src/base/failure.ts";
 import { type Failure, isDefinite } from "../../../src/protocol/failure.ts";
 import { BASE_FORMAT, BULK_FORMAT } from "../../../src/protocol/format.ts";
-import { TRANSACTION_RANGE_KEYS_MAX } from "../../../src/protocol/limits.ts";
+import { TRANSACTION_RANGE_CHARS_MAX, TRANSACTION_RANGE_KEYS_MAX } from "../../../src/protocol/limits.ts";
 import type { Reply } from "../../../src/protocol/reply.ts";
 import type { DeleteRangeRequest, Operation, Request, WireKey } from "../../../src/protocol/request.ts";
+import { evaluate, type RangeEntry } from "../../../src/replica/strong/state/transaction.ts";
 import { decodeReply, encodeReply } from "../../../src/transport/codec/reply.ts";
 import { parseOperation } from "../../../src/transport/codec/request.ts";
 import type { ReplicaStage, StageOptions } from "../../harness/replica_stage.ts";
@@ -153,6 +154,16 @@ Deno.test("A transaction whose range deletes have too many keys together writes 
   assertEquals(group.transact(put, PREFIX, PREFIX), [undefined, TRANSACTION_RANGE_KEYS_MAX, 0]);
 });
 
+Deno.test("A transaction stops reading its ranges once their values are too large together", () => {
+  let readCount = 0;
+  function* entriesIn(): Iterable<RangeEntry> {
+    for (;;) yield { key: `a/${readCount++}`, chars: TRANSACTION_RANGE_CHARS_MAX / 4 };
+  }
+  const command = { op: "txn", if: [], then: [PREFIX], else: [], room: 1000, stamp: 1 } as const;
+  const { outcome, writes } = evaluate(command, "r1", { get: () => undefined, entriesIn });
+  assertEquals([outcome.kind, writes.size, readCount], ["obstructed", 0, 5]);
+});
+
 Deno.test("H19: a repeated range delete returns its first count and erases nothing, also after a restart or snapshot", () => {
   const group = new Group();
   const { cluster } = group;
@@ -212,6 +223,22 @@ Deno.test("Expired values do not count as deleted, and later writes of the range
   cluster.tick(100);
   assertMatch(JSON.stringify(leader.reply(deletion)), /"deleted":1,/);
   assertEquals(group.keys({ after: "1" }), ["a/next", "b"]);
+});
+
+Deno.test("A range that is small, or has no TTLs, does not wait for the expired values of other keys", () => {
+  const group = new Group();
+  const { leader, cluster } = group;
+  group.put(["a/kept", ...numbered("b/", 600)]);
+  group.put(numbered("0/", 1100), 200);
+  group.put(["a/expired"], 201);
+  group.put(["a/later"], 60_000);
+  // Without a tick, the expired values stay.
+  for (const stage of cluster.stages.values()) stage.nowMs += 250;
+  const requests: Request[] = [{ op: "count", prefix: "a/" }, PREFIX, { op: "delete_range", prefix: "b/" }];
+  const ids = requests.map((request) => leader.request(request));
+  cluster.carry();
+  const counts = ids.map((id) => /"(?:count|deleted)":(\d+)/.exec(JSON.stringify(leader.reply(id)))?.[1]);
+  assertEquals(counts, ["2", "2", "600"]);
 });
 
 /** The entries of the expiry index on each replica, with its notes. */
@@ -282,6 +309,29 @@ Deno.test("A range delete that has waited is dropped when its leader is replaced
   group.ask({ op: "transfer", to: leader.id });
   cluster.tick(2000);
   assertEquals(group.keys(), ["a/next"]);
+});
+
+Deno.test("A range delete that has timed out is not proposed when its leader serves again in a later term", () => {
+  const group = new Group({ settings: { request_timeout_ms: 100 } });
+  const { leader, cluster } = group;
+  group.put(numbered("0/", 1100), 200);
+  group.put(numbered("a/", 520), 60_000);
+  for (const stage of cluster.stages.values()) stage.nowMs += 250;
+  const deletion = leader.request(PREFIX);
+  for (const stage of cluster.stages.values()) stage.nowMs += 360;
+  cluster.tick();
+  assertEquals(leader.outcome(deletion), "timeout indefinite");
+  // The delete waits for the leader's next tick. Before that tick, the leadership moves away and returns.
+  const transfer = (to: string): void => {
+    cluster.stage("r2").request({ op: "transfer", to });
+    cluster.carry();
+    assertEquals(group.leader.id, to);
+  };
+  transfer("r2");
+  group.put(["a/next"]);
+  transfer(leader.id);
+  cluster.tick(500);
+  assertEquals(group.keys({ after: "a/0519" }), ["a/next"]);
 });
 
 Deno.test("A scan of a snapshot still has a range that is deleted meanwhile", () => {

@@ -4,7 +4,7 @@
  * @module
  */
 import { utf8Length } from "../../../base/bytes.ts";
-import { TRANSACTION_RANGE_KEYS_MAX } from "../../../protocol/limits.ts";
+import { TRANSACTION_RANGE_CHARS_MAX, TRANSACTION_RANGE_KEYS_MAX } from "../../../protocol/limits.ts";
 import type { Condition, KeyOperation, Operation, RangeBounds, WireKey } from "../../../protocol/request.ts";
 import type { Origin } from "../../../versions/version.ts";
 import type {
@@ -26,11 +26,17 @@ const INTEGER = /^(0|-?[1-9]\d{0,18})$/;
 /** The maximum absolute value of a counter. Every counter fits into a signed 64-bit integer. */
 const COUNTER_MAX = 2n ** 63n - 1n;
 
+/** A key of a range, and the length of the value that was read for it. */
+export interface RangeEntry {
+  readonly key: WireKey;
+  readonly chars: number;
+}
+
 /** The values before a transaction. */
 export interface Values {
   get(key: WireKey): StoredValue | undefined;
   /** The keys of a range that have a value, followed by those of `others` that are in the range. Reads lazily. */
-  keysIn(range: RangeBounds, others: readonly WireKey[]): Iterable<WireKey>;
+  entriesIn(range: RangeBounds, others: readonly WireKey[]): Iterable<RangeEntry>;
 }
 
 /** The new value of a key; without `value` the key is deleted. */
@@ -56,6 +62,7 @@ export function evaluate(command: TransactionCommand, origin: Origin, values: Va
   const results: OperationOutcome[] = [];
   let bytes = 0;
   let deletedCount = 0;
+  let readChars = 0;
   /** The value of a key after the earlier operations. */
   const current = (key: WireKey): StoredValue | undefined => {
     const written = writes.get(key);
@@ -65,7 +72,9 @@ export function evaluate(command: TransactionCommand, origin: Origin, values: Va
   };
   const deleteRange = (range: RangeBounds): OperationOutcome | Obstacle => {
     const before = deletedCount;
-    for (const key of values.keysIn(range, [...writes.keys()])) {
+    for (const { key, chars } of values.entriesIn(range, [...writes.keys()])) {
+      readChars += chars;
+      if (readChars > TRANSACTION_RANGE_CHARS_MAX) return "too_many_keys";
       const isGone = writes.has(key) && writes.get(key)!.value === undefined;
       if (isGone) continue;
       if (++deletedCount > TRANSACTION_RANGE_KEYS_MAX) return "too_many_keys";
