@@ -2,10 +2,11 @@
 import { assert, assertEquals } from "@std/assert";
 import { attempt } from "../../../src/base/attempt.ts";
 import { print } from "../../../scripts/print.ts";
+import { connect } from "../../../src/client/library/connect.ts";
 import { requiredInCi, unless } from "../../harness/abilities.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 import { MemoryGroups, whyNoMemoryGroup } from "../../harness/memory_groups.ts";
-import { clusterTest, LocalCluster } from "../../harness/processes.ts";
+import { clusterTest, LocalCluster, withLogs } from "../../harness/processes.ts";
 import { sized } from "../../harness/sized.ts";
 import { PATIENT } from "../../harness/cluster_file.ts";
 
@@ -119,6 +120,43 @@ Deno.test({
     } finally {
       clearInterval(showing);
     }
+  },
+});
+
+Deno.test({
+  ...requiredInCi(await whyNoMemoryGroup(), "A strong keyspace of many small keys fits into little memory"),
+  fn: async () => {
+    const keys = sized(200_000, 2_000_000);
+    const keyAt = (at: number): string => `item/${at * 7919 % keys}`;
+    await using groups = await MemoryGroups.make(1, LIMIT_MIB * MIB);
+    await using cluster = await LocalCluster.start({
+      replicas: 1,
+      keyspaces: { main: { keys: "text", mode: "strong", replication: 1 } },
+      settings: PATIENT,
+      launcher: groups.launcher,
+    });
+    await withLogs(cluster, async () => {
+      await using kv = await connect({ config: cluster.config, timeout_ms: 60_000 });
+      const restart = async (): Promise<void> => {
+        print(`peak: ${peakMib(cluster, "r1")} MiB`);
+        await cluster.kill9("r1");
+        await cluster.start("r1");
+      };
+      for (let first = 0; first < keys; first += 10_000) {
+        await Promise.all(
+          Array.from({ length: 10_000 }, (_, at) => kv.put(keyAt(first + at), "v".repeat(20))),
+        );
+      }
+      // Overwrites fill the log but not the memtable, so a restart may have to replay many of them.
+      for (let count = 0; count < sized(50, 500); count++) await kv.put("hot", `${count}`.padEnd(1_000_000));
+      await restart();
+      assertEquals(await kv.count("item/"), keys);
+      assertEquals(await kv.get(keyAt(12_345)), "v".repeat(20));
+      assertEquals(await kv.deletePrefix("item/"), keys);
+      await restart();
+      assertEquals(await Array.fromAsync(kv.keys()), ["hot"]);
+      assertEquals(cluster.deaths, []);
+    });
   },
 });
 
