@@ -113,10 +113,14 @@ export class AnswerWatch {
 
   #expectNoLateVersion(writes: readonly StoreWrite[]): void {
     if (this.#lateVersions.size === 0) return;
-    const records = writes.filter((write) => isEventualRecord(this.#options.writer.config, write));
-    const late = records.flatMap(({ value }) => versionsIn(value).map(nameOf)).find((name) =>
-      this.#lateVersions.has(name)
-    );
+    const { config, disk } = this.#options.writer;
+    // Leave out the versions that the disk has: the expiry sweep stores them again, without their values.
+    const late = writes.filter((write) => isEventualRecord(config, write))
+      .flatMap(({ key, value }) => {
+        const stored = disk.versionsOf(key).map(nameOf);
+        return versionsIn(value).map(nameOf).filter((name) => !stored.includes(name));
+      })
+      .find((name) => this.#lateVersions.has(name));
     if (late !== undefined) this.#break("a hint or repair below the stored floor is not stored", late);
   }
 

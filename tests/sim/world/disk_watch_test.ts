@@ -161,6 +161,8 @@ Deno.test("storing a hint below the stored floor fails the run", () => {
     watch.onEffect({ kind: "store", ticket: 1, writes: [{ key: KEY, value: encodeRecord(versions) }] });
   };
   hint(31);
+  disks.store("r2", encodeRecord([{ ...VALUE, stamp: 29 }]));
+  hint(29);
   assertEquals(disks.broken, []);
   hint(30);
   assertEquals(disks.broken, ["a hint or repair below the stored floor is not stored"]);
