@@ -84,19 +84,36 @@ export interface BatchWork {
   start(round: readonly number[]): Iterable<Promise<void>>;
 }
 
+interface Slice {
+  readonly beganMs: number;
+  readonly timer: ReturnType<typeof setTimeout>;
+  readonly end: PromiseWithResolvers<void>;
+}
+
 /** Runs all batches of one replica. */
 export class BatchRunner {
   #inFlightCount = 0;
+  #batchCount = 0;
   /** The present slice of time. It ends with a timer, so that the event loop reads the requests of other clients. */
-  #slice: { readonly beganMs: number; readonly ended: Promise<void> } | undefined;
+  #slice: Slice | undefined;
 
   /** Runs a batch until each request has its answer. `keys` has the name of each request's key. */
   async run(work: BatchWork, keys: readonly string[], room: BatchRoom): Promise<void> {
+    this.#batchCount++;
+    try {
+      await this.#runRounds(work, keys, room);
+    } finally {
+      this.#batchCount--;
+      if (this.#batchCount === 0) this.#endSlice();
+    }
+  }
+
+  async #runRounds(work: BatchWork, keys: readonly string[], room: BatchRoom): Promise<void> {
     // Start a single request at once, as if it had come without a batch. That saves the timer of a slice.
     const isSliced = keys.length > 1;
     let unanswered = keys.map((_, index) => index);
     while (unanswered.length > 0) {
-      while (isSliced && !this.#hasTime()) await this.#slice!.ended;
+      while (isSliced && !this.#hasTime()) await this.#slice!.end.promise;
       const fitting = Math.floor(ROUND_CHARS_MAX / room.expectedChars);
       const count = Math.max(1, Math.min(fitting, HTTP_BATCHED_MAX - this.#inFlightCount));
       const round = firstOfEachKey(unanswered.slice(0, count), keys);
@@ -107,7 +124,7 @@ export class BatchRunner {
           // Handle a rejection only below. Until then it must not count as unhandled, which would stop the replica.
           ended.catch(() => {});
           running.push(ended);
-          while (isSliced && !this.#hasTime()) await this.#slice!.ended;
+          while (isSliced && !this.#hasTime()) await this.#slice!.end.promise;
         }
         await Promise.all(running);
       } finally {
@@ -121,15 +138,18 @@ export class BatchRunner {
   /** Whether the present slice has time left. Begins a slice if there is none. */
   #hasTime(): boolean {
     const nowMs = performance.now();
-    if (this.#slice === undefined) {
-      const { promise: ended, resolve } = Promise.withResolvers<void>();
-      this.#slice = { beganMs: nowMs, ended };
-      setTimeout(() => {
-        this.#slice = undefined;
-        resolve();
-      });
-    }
+    this.#slice ??= {
+      beganMs: nowMs,
+      timer: setTimeout(() => this.#endSlice()),
+      end: Promise.withResolvers(),
+    };
     return nowMs - this.#slice.beganMs < SLICE_MS;
+  }
+
+  #endSlice(): void {
+    clearTimeout(this.#slice?.timer);
+    this.#slice?.end.resolve();
+    this.#slice = undefined;
   }
 }
 

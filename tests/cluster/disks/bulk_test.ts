@@ -108,7 +108,8 @@ clusterTest(
       }
     });
     try {
-      for (let kills = 0, turn = 0; kills < KILLS; turn++) {
+      let kills = 0;
+      for (let turn = 0; kills < KILLS; turn++) {
         const goal = loads.length + 3;
         await eventually(() => loads.length >= goal, { withinMs: 120_000, what: "the loads go on" });
         const victims = turn % 4 === 3 ? cluster.ids : [cluster.ids[turn % 4]!];
