@@ -1,5 +1,6 @@
 /** The HTTP API of a real replica in a test, without sockets and real time. @module */
 import { assert } from "@std/assert";
+import { TICK_MS } from "../../src/client/patience.ts";
 import type { ClusterConfig } from "../../src/config/cluster.ts";
 import { HttpApi } from "../../src/http/api.ts";
 import type { HttpResponse } from "../../src/http/server/exchange.ts";
@@ -133,8 +134,8 @@ export class StagedApi {
     const text = body === undefined ? "" : isRaw ? body : JSON.stringify(body);
     const bytes = typeof text === "string" ? encoder.encode(text) : text;
     const response = await this.api.answer({ method, path, query, headers: given, body: bytes });
-    // A batch leaves a timer for the next turn of the event loop, which must not outlive the test.
-    if (path === "/v1/batch") await new Promise((resolve) => setTimeout(resolve));
+    // The lock routes use the library, whose last tick must not outlive the test.
+    if (path.includes("/locks/")) await new Promise((resolve) => setTimeout(resolve, TICK_MS));
     return response;
   }
 
