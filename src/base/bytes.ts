@@ -29,7 +29,7 @@ export function byteString(bytes: Uint8Array): ByteString {
  * less than a call into the runtime.
  */
 export function byteStringAt(bytes: Uint8Array, begin: number, end: number): ByteString {
-  if (end - begin > 4) return byteString(bytes.subarray(begin, end));
+  if (end - begin > 4) return Buffer.prototype.latin1Slice.call(bytes, begin, end) as ByteString;
   let text = "";
   for (let at = begin; at < end; at++) text += String.fromCharCode(bytes[at]!);
   return text as ByteString;
@@ -87,11 +87,19 @@ export function encodeShortText(text: string): Uint8Array {
   return bytes;
 }
 
+/** ASCII text up to this length is copied in a loop, which costs less than a call into the runtime. */
+const SHORT_TEXT_MAX = 48;
+
 /**
  * Writes a well-formed string as UTF-8 into `bytes` at offset `at`, and returns the offset after the last
  * byte written. Requires: the text fits.
  */
 export function putText(bytes: Uint8Array, at: number, text: string): number {
+  if (text.length <= SHORT_TEXT_MAX) {
+    let i = 0;
+    for (; i < text.length && text.charCodeAt(i) <= 0x7f; i++) bytes[at + i] = text.charCodeAt(i);
+    if (i === text.length) return at + i;
+  }
   return at + encoder.encodeInto(text, at === 0 ? bytes : bytes.subarray(at)).written;
 }
 

@@ -23,8 +23,14 @@ export class Cache<K, V> {
     return this.#youngBytes + this.#oldBytes;
   }
 
+  /** A lookup hashes its key even in an empty map, so a load of new keys saves time by asking this first. */
+  get #isEmpty(): boolean {
+    return this.#young.size + this.#old.size === 0;
+  }
+
   /** The cached value, if any. */
   get(key: K): V | undefined {
+    if (this.#isEmpty) return undefined;
     const value = this.#young.get(key);
     if (value !== undefined) return value;
     const old = this.#old.get(key);
@@ -34,7 +40,7 @@ export class Cache<K, V> {
 
   /** Whether a key is cached. Unlike `get`, does not copy the entry to the young generation. */
   has(key: K): boolean {
-    return this.#young.has(key) || this.#old.has(key);
+    return !this.#isEmpty && (this.#young.has(key) || this.#old.has(key));
   }
 
   /** Adds or replaces a value. An entry larger than half of the limit is not cached. */
