@@ -33,7 +33,7 @@ export class ReplayWatch {
       report("a command has the outcome that a replay of the log gives", `entry ${index}, ${outcome?.kind}`);
     }
     const isCountWrong = entry.deleted !== undefined && entry.deleted.join() !== deletedIn(outcome).join();
-    if (isCountWrong && !this.#watched.isDamaged()) {
+    if (isCountWrong && !this.#mayLackKeys()) {
       report(
         "a range delete counts its keys",
         `entry ${index}, ${deletedIn(outcome)} instead of ${entry.deleted}`,
@@ -55,11 +55,17 @@ export class ReplayWatch {
     this.#recountSpans(index, keys);
   }
 
+  /** A copy that is excluded as damaged still applies entries until it is replaced, but it answers no request. */
+  #mayLackKeys(): boolean {
+    const { isDamaged, disk: { member } } = this.#watched;
+    return isDamaged() || (member?.isDamaged === true && member.isOld !== true);
+  }
+
   /** Compares the totals of each measured span with those of the replayed values in its range. */
   #recountSpans(index: number, keys: readonly WireKey[]): void {
-    const { member: { applied: { state }, keyspace }, group: { replay }, isDamaged, report } = this.#watched;
+    const { member: { applied: { state }, keyspace }, group: { replay }, report } = this.#watched;
     // A state of the previous release has no spans.
-    if (isDamaged() || state.spans === undefined) return;
+    if (this.#mayLackKeys() || state.spans === undefined) return;
     const spans = state.spans.list().map((span) => ({ ...span, recount: new Totals() }));
     for (const key of keys) {
       const stored = replay.valueAt(index, key);
@@ -76,8 +82,8 @@ export class ReplayWatch {
   }
 
   #compare(index: number, keys: readonly WireKey[]): void {
-    const { member, group: { replay }, isDamaged, report } = this.#watched;
-    if (isDamaged()) return;
+    const { member, group: { replay }, report } = this.#watched;
+    if (this.#mayLackKeys()) return;
     const { state } = member.applied;
     const { size, hash } = state;
     const entry = replay.entryAt(index)!;
