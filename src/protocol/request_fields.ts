@@ -45,7 +45,14 @@ export type FieldOf<Op extends DataOp> = (typeof REQUEST_FIELDS)[Op][number];
 
 export const ONCE_FIELDS = ["client", "sequence", "acked_below"] as const;
 export const EXPECT_FIELDS = ["value", "version", "absent"] as const;
-export const CONDITION_FIELDS = ["key", ...EXPECT_FIELDS, "exists", "lease_stamp"] as const;
+export const CONDITION_FIELDS = [
+  "key",
+  ...EXPECT_FIELDS,
+  "exists",
+  "less",
+  "greater",
+  "lease_stamp",
+] as const;
 
 /** The fields of each operation of a transaction, by its `op`. */
 export const OPERATION_FIELDS = new Map<unknown, readonly string[]>(Object.entries(

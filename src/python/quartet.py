@@ -1754,7 +1754,7 @@ def _list(name: str, items: object) -> list[Any]:
 
 _CHECKS: dict[str, Callable[[str, Any], object]] = {
     "op": _text, "key": _key, "value": _text, "context": _text, "ttl": _ttl, "ttl_ms": _integer, "by": _integer,
-    "version": _integer, "absent": _flag, "exists": _flag, "lease_stamp": _integer,
+    "version": _integer, "absent": _flag, "exists": _flag, "less": _integer, "greater": _integer, "lease_stamp": _integer,
 }
 
 
@@ -1769,7 +1769,7 @@ def _fields(name: str, given: Mapping[str, Any], allowed: list[str]) -> Json:
 def _condition(name: str, condition: object) -> Json:
     if not isinstance(condition, Mapping):
         raise _wrong_type(name, condition, "a dict")
-    return _fields(name, condition, ["key", "value", "version", "absent", "exists", "lease_stamp"])
+    return _fields(name, condition, ["key", "value", "version", "absent", "exists", "less", "greater", "lease_stamp"])
 
 
 def _operations(name: str, operations: object, fields_by_op: Mapping[str, list[str]]) -> list[Json]:

@@ -1,6 +1,6 @@
 /**
- * Short-lived programs that increment a counter with `update` and then call `drain`, and the check of that
- * counter.
+ * Short-lived programs that increment a counter with `update`, use a quota, and then call `drain`. Also the checks of
+ * the counter and the quota.
  * @module
  */
 import type { Random } from "../../base/random.ts";
@@ -10,6 +10,10 @@ import { isDefinite } from "../../protocol/failure.ts";
 import { failureOf } from "./invoke.ts";
 
 const KEY = "count";
+
+/** A counter that conditions keep from 0 to `QUOTA_MAX`. It is small, so that calls often meet both limits. */
+const QUOTA_KEY = "quota";
+const QUOTA_MAX = 2;
 
 export class Counter {
   readonly #keyspace: string;
@@ -35,6 +39,7 @@ export class Counter {
     const kv = client.keyspace(this.#keyspace);
     const limit = (): number | undefined => random.chance(250) ? random.pick([10, 50, 300]) : undefined;
     const updates = Array.from({ length: random.between(1, 5) }, () => this.#add(kv, limit()));
+    updates.push(this.#useQuota(kv, random.pick([1, -1] as const), limit()));
     if (random.chance(500)) await updates[0];
     const isDrained = await kv.drain({ timeout_ms: limit() });
     const cut = (await Promise.all(updates)).find((error) => error?.startsWith("this client"));
@@ -63,6 +68,31 @@ export class Counter {
       const failure = failureOf(error);
       if (isDefinite(failure)) this.#unknownCount--;
       return failure.message;
+    }
+  }
+
+  /** Takes a unit of the quota, or returns one, if the limit allows that. Resolves to the error message, if any. */
+  async #useQuota(kv: KvClient, by: 1 | -1, timeout_ms: number | undefined): Promise<string | undefined> {
+    const key = QUOTA_KEY;
+    try {
+      const { succeeded, results } = await kv.transaction(
+        {
+          if: [by === 1 ? { key, less: QUOTA_MAX } : { key, greater: 0 }],
+          then: [{ op: "increment", key, by }],
+          else: [{ op: "get", key }],
+        },
+        { timeout_ms },
+      );
+      const after = Number(results[0]!.value ?? 0);
+      const limit = by === 1 ? QUOTA_MAX : 0;
+      const isRight = succeeded ? after >= 0 && after <= QUOTA_MAX : after === limit;
+      if (isRight) return undefined;
+      this.#report(
+        "quota",
+        `a quota of ${QUOTA_MAX} is ${after} after ${by} was ${succeeded ? "added" : "refused"}`,
+      );
+    } catch (error) {
+      return failureOf(error).message;
     }
   }
 

@@ -1,6 +1,7 @@
 /** Checks that a replica logs no command that the previous release lacks, until its directory has `BULK_FORMAT`. @module */
 import type { Command } from "../../messages/command.ts";
 import { BULK_FORMAT } from "../../protocol/format.ts";
+import { isComparison } from "../../protocol/request.ts";
 import { decodeStored, formatOf } from "../../replica/configuration/stored.ts";
 import type { Effect, Event } from "../../replica/core/event.ts";
 import { decodeLogRecord } from "../../replica/strong/state/log_record.ts";
@@ -38,6 +39,7 @@ export class FormatWatch {
 }
 
 function isBulk(command: Command): boolean {
+  if (command.op === "txn" && command.if.some(isComparison)) return true;
   const parts = command.op === "txn" ? [...command.then, ...command.else] : [command];
   return parts.some(({ op }) => op === "put_many" || op === "delete_range");
 }

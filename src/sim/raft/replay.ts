@@ -189,6 +189,8 @@ function isInside(key: WireKey, { prefix = "", after, before }: RangeBounds): bo
 
 function holds(condition: Condition | Expectation, stored: StoredValue | undefined): boolean {
   if ("absent" in condition) return stored === undefined;
+  if ("less" in condition) return Number(stored?.value ?? 0) < condition.less;
+  if ("greater" in condition) return Number(stored?.value ?? 0) > condition.greater;
   if (stored === undefined) return false;
   if ("exists" in condition) return true;
   return "value" in condition ? stored.value === condition.value : stored.stamp === condition.version;

@@ -13,6 +13,8 @@ IF a = 'two words'
 if b version 12
 if c absent
 if d exists
+if e less 100
+if e greater -1
 then
 put a "x
 y"
@@ -29,6 +31,8 @@ increment n
       { key: "b", version: 12 },
       { key: "c", absent: true },
       { key: "d", exists: true },
+      { key: "e", less: 100 },
+      { key: "e", greater: -1 },
     ],
     then: [{ op: "put", key: "a", value: "x\ny" }, { op: "get", key: "b" }],
     else: [

@@ -207,6 +207,19 @@ Deno.test("A range delete is refused definitely below its data format, and in an
   }
 });
 
+Deno.test("A comparison is refused definitely below the data format of range deletes", () => {
+  const request: Request = {
+    op: "txn",
+    if: [{ key: "n", less: 1 }],
+    then: [{ op: "delete", key: "n" }],
+    else: [],
+  };
+  assert(new Group().ask(request).ok);
+  const result = new Group({ format: BASE_FORMAT }).ask(request);
+  assert(!result.ok && isDefinite(result.failure));
+  assertMatch(result.failure.message, /less or greater needs data format 6.*upgrade finish/s);
+});
+
 Deno.test("Expired values do not count as deleted, and later writes of the range wait for their removal", () => {
   const group = new Group();
   const { leader, cluster } = group;

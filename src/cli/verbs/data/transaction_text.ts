@@ -17,7 +17,8 @@ import { TTL_FLAG, ttlFlag } from "./ttl.ts";
 /** Messages truncate user input that is longer than this. */
 const SHOWN_MAX = 60;
 
-const IF_ALLOWED = "if KEY = VALUE, if KEY version STAMP, if KEY absent, if KEY exists";
+const IF_ALLOWED =
+  "if KEY = VALUE, if KEY version STAMP, if KEY absent, if KEY exists, if KEY less N, if KEY greater N";
 const OPERATION_ALLOWED = "put KEY VALUE [--ttl TIME], get KEY, delete KEY, increment KEY [BY]";
 
 /** Parses a transaction, given as lines or as JSON. Throws `UsageError`. */
@@ -112,6 +113,7 @@ function addCommand(
 
 function conditionOf([key, word, value, ...rest]: readonly string[]): Condition | undefined {
   if (key === undefined || rest.length > 0) return undefined;
+  const integer = value === undefined ? undefined : stepOf(value);
   switch (word?.toLowerCase()) {
     case "=":
     case "==":
@@ -122,6 +124,10 @@ function conditionOf([key, word, value, ...rest]: readonly string[]): Condition 
       return value === undefined ? { key, absent: true } : undefined;
     case "exists":
       return value === undefined ? { key, exists: true } : undefined;
+    case "less":
+      return integer === undefined ? undefined : { key, less: integer };
+    case "greater":
+      return integer === undefined ? undefined : { key, greater: integer };
     default:
       return undefined;
   }

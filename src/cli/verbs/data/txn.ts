@@ -30,6 +30,8 @@ export const TXN: Verb = defineVerb({
   if KEY version STAMP      the key has this version, as receipts show it
   if KEY absent             the key does not exist
   if KEY exists
+  if KEY less N             the counter is less than the integer N; a missing key counts as 0
+  if KEY greater N
   then                      the next operations happen if all conditions hold
   put KEY VALUE [--ttl TIME]
   get KEY

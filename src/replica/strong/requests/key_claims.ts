@@ -98,7 +98,7 @@ function isRenewal(request: Transaction): boolean {
     if (put.op !== "put" || put.ttl_ms === undefined) return false;
     const provesExistence = (condition: Condition): boolean => {
       if ("value" in condition) return condition.value === put.value;
-      return !("absent" in condition);
+      return "exists" in condition || "version" in condition;
     };
     return request.if.some((each) => each.key === put.key && provesExistence(each));
   });

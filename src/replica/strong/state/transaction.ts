@@ -5,7 +5,14 @@
  */
 import { utf8Length } from "../../../base/bytes.ts";
 import { TRANSACTION_RANGE_CHARS_MAX, TRANSACTION_RANGE_KEYS_MAX } from "../../../protocol/limits.ts";
-import type { Condition, KeyOperation, Operation, RangeBounds, WireKey } from "../../../protocol/request.ts";
+import {
+  type Condition,
+  isComparison,
+  type KeyOperation,
+  type Operation,
+  type RangeBounds,
+  type WireKey,
+} from "../../../protocol/request.ts";
 import type { Origin } from "../../../versions/version.ts";
 import type {
   CommandResult,
@@ -57,6 +64,11 @@ export interface Evaluation {
  */
 export function evaluate(command: TransactionCommand, origin: Origin, values: Values): Evaluation {
   const { stamp, room } = command;
+  // Check all counters first, so that the outcome does not depend on the order of the conditions.
+  const invalid = command.if.find((each) =>
+    isComparison(each) && counterIn(values.get(each.key)) === undefined
+  );
+  if (invalid !== undefined) return obstructed("not_integer", invalid.key);
   const succeeded = command.if.every((condition) => isMet(condition, values.get(condition.key)));
   const writes = new Map<WireKey, Written>();
   const results: OperationOutcome[] = [];
@@ -112,7 +124,15 @@ function obstructed(obstacle: Obstacle, key: WireKey): Evaluation {
 function isMet(condition: Condition, stored: StoredValue | undefined): boolean {
   if ("absent" in condition) return stored === undefined;
   if ("exists" in condition) return stored !== undefined;
+  if ("less" in condition) return counterIn(stored)! < condition.less;
+  if ("greater" in condition) return counterIn(stored)! > condition.greater;
   return "value" in condition ? stored?.value === condition.value : stored?.stamp === condition.version;
+}
+
+/** The number that a key holds: 0 if the key does not exist, and undefined if its value is no counter. */
+function counterIn(stored: StoredValue | undefined): bigint | undefined {
+  if (stored === undefined) return 0n;
+  return INTEGER.test(stored.value) ? BigInt(stored.value) : undefined;
 }
 
 function resultOf(operation: KeyOperation, stored: StoredValue | undefined): OperationOutcome | Obstacle {
@@ -129,9 +149,9 @@ function resultOf(operation: KeyOperation, stored: StoredValue | undefined): Ope
     case "delete":
       return {};
     case "increment": {
-      const { value } = stored ?? { value: "0" };
-      if (!INTEGER.test(value)) return "not_integer";
-      const sum = BigInt(value) + BigInt(operation.by);
+      const counter = counterIn(stored);
+      if (counter === undefined) return "not_integer";
+      const sum = counter + BigInt(operation.by);
       if (sum > COUNTER_MAX || sum < -COUNTER_MAX) return "out_of_range";
       return { value: String(sum), ...created, ...expiry };
     }

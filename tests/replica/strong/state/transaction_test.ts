@@ -54,6 +54,34 @@ Deno.test("The operations of then happen only if all conditions hold, otherwise 
   assertEquals([value, stamp, origin], ["then", 11, ORIGIN]);
 });
 
+Deno.test("less and greater compare a counter exactly, and a missing key counts as 0", () => {
+  const { state } = new StrongState();
+  const most = Number.MAX_SAFE_INTEGER;
+  state.apply(command(1, { then: [put("n", "-3"), put("large", `${BigInt(most) + 1n}`)] }));
+  const holds = (condition: Condition): boolean => {
+    const outcome = state.apply(command(9, { if: [condition] }));
+    assert(outcome.kind === "transacted");
+    return outcome.succeeded;
+  };
+  for (const [key, value] of [["n", -3], ["none", 0]] as const) {
+    const around = [value - 1, value, value + 1];
+    assertEquals(around.map((less) => holds({ key, less })), [false, false, true]);
+    assertEquals(around.map((greater) => holds({ key, greater })), [true, false, false]);
+  }
+  assert(holds({ key: "large", greater: most }));
+});
+
+Deno.test("A comparison with a value that is no counter fails the transaction, even behind a false condition", () => {
+  for (const value of ["", "1.5", "007", " 1", "ten"]) {
+    const { state } = new StrongState();
+    state.apply(command(1, { then: [put("n", value)] }));
+    const conditions: Condition[] = [{ key: "n", absent: true }, { key: "n", less: 100 }];
+    const outcome = state.apply(command(2, { if: conditions, else: [put("x", "else")] }));
+    assertEquals(outcome, { kind: "obstructed", obstacle: "not_integer", key: "n" });
+    assertEquals(state.get("x"), undefined);
+  }
+});
+
 Deno.test("An operation sees the earlier operations of its transaction, and the conditions do not", () => {
   const { state } = new StrongState();
   state.apply(command(1, { then: [put("a", "1"), put("b", "5")] }));
