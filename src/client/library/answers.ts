@@ -1,7 +1,7 @@
 /** Decodes the answer to a call into the result of a method, or into its error. @module */
 import type { Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { type Receipt, type Reply, valueCountOf } from "../../protocol/reply.ts";
+import { type Receipt, type Reply, type Sibling, valueCountOf } from "../../protocol/reply.ts";
 import type { KeyRequest, WireKey } from "../../protocol/request.ts";
 import type { Answer } from "./call.ts";
 import type { Reading } from "./kv_types.ts";
@@ -26,8 +26,14 @@ export function textOf(key: WireKey, answer: Answer): string | undefined {
   const reply = orThrow(answer);
   if (reply.kind === "found") return reply.value;
   const { value, siblings } = expected("value", answer);
+  refuseSiblings(key, siblings);
+  return value;
+}
+
+/** Throws `conflict` if the siblings have different values. */
+export function refuseSiblings(key: WireKey, siblings: readonly Pick<Sibling, "value">[] | undefined): void {
   const count = valueCountOf(siblings);
-  if (count <= 1) return value;
+  if (count <= 1) return;
   const message = `key ${JSON.stringify(key)} has ${count} different values as siblings; ` +
     "read them with entry, or merge them with resolve";
   throw new QuartetError({ code: "conflict", message });

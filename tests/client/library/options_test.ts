@@ -44,6 +44,7 @@ function callsWith(kv: KvClient, options: object): Record<Exclude<Method, "conne
     scan: () => Array.fromAsync(kv.scan(options)),
     count: () => kv.count(options),
     watch: () => kv.watch(options).return(),
+    cache: () => kv.cache("", options),
     drain: () => kv.drain(options),
   };
 }
