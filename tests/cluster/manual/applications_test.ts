@@ -104,17 +104,15 @@ async function http(terminal: Terminal): Promise<void> {
   assertMatch(await terminal.run("python3 hello.py"), /^Ann\nNone\n/);
 }
 
-/** Two workers share the queue, and each command runs once. */
 async function queue(terminal: Terminal): Promise<void> {
-  terminal.save("jobs.ts", programWith("// jobs.ts"));
-  const jobs = (words: string): Promise<string> => terminal.run(`${RUN} jobs.ts ${words}`);
-  const names = Array.from({ length: 6 }, (_, index) => `job ${index}`);
-  for (const name of names) await jobs(`add 'echo ${name}'`);
-  await jobs("add 'exit 3'");
-  const outputs = await Promise.all([jobs("work"), jobs("work")]);
-  assertEquals(outputs.join("").trim().split("\n").sort(), names);
-  const states = (await jobs("list")).trim().split("\n").map((line) => JSON.parse(line).state);
-  assertEquals(states, [...names.map(() => "done"), "failed"]);
+  terminal.save("queue.ts", programWith("// queue.ts"));
+  terminal.save("mail.ts", programWith("// mail.ts"));
+  const output = await terminal.run(`${RUN} --check --quiet mail.ts 2>&1`);
+  assertEquals(output.trim().split("\n").sort(), [
+    "sending to ann@example.com",
+    "sending to bob@example.com",
+  ]);
+  assertEquals(await terminal.run("quartet client get mails/sent --keyspace ledger"), "2\n");
 }
 
 /** One person gets the seat, while the first replica is down. */

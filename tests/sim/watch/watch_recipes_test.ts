@@ -8,42 +8,19 @@ import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 const SETUP = { replicas: 1, keyspace: { main: { keys: "text" } } };
 
 /** A function as the manual prints it. */
-function recipe(name: string, kv: KvClient): (...values: unknown[]) => Promise<void> {
-  const [source] = new RegExp(`^async function ${name}[^]*?^}$`, "m").exec(manualPage("watches")!)!;
+function recipe(name: string, kv: KvClient, page = "watches"): (...values: unknown[]) => Promise<void> {
+  const [source] = new RegExp(`^async function ${name}[^]*?^}$`, "m").exec(manualPage(page)!)!;
   return new Function("kv", "Readable", `return ${source}`)(kv, Readable);
 }
 
-for (const keys of [[], ["a", "b"]]) {
-  Deno.test(`The manual's copy in a slow store matches ${keys.length} current values`, async () => {
-    await using cluster = await SimCluster.start(SETUP);
-    const kv = await cluster.connect();
-    for (const key of keys) await kv.put(key, "v");
-    const copy = new Set(["outdated"]);
-    const store = {
-      clear: () => cluster.advance(50).then(() => copy.clear()),
-      set: (key: string) => copy.add(key),
-    };
-    const stop = new AbortController();
-    const stopped = cluster.advance(500).then(() => stop.abort());
-    await recipe("keepCopy", kv)("", store, stop.signal);
-    await stopped;
-    assertEquals([...copy], keys);
-    const broken = { clear: () => Promise.reject(new Error("store down")) };
-    await assertRejects(() => recipe("keepCopy", kv)("", broken), Error, "store down");
-  });
-}
-
-Deno.test("The manual's copy and worker survive a restart of their replica", async () => {
+Deno.test("A cache and the manual's worker survive a restart of their replica", async () => {
   await using cluster = await SimCluster.start(SETUP);
   const kv = await cluster.connect();
   for (const key of ["task/a", "task/b"]) await kv.put(key, "v");
-  const copy = new Map<string, string>();
+  const copy = await kv.cache("task/");
   const handled = new Set<string>();
   const stop = new AbortController();
-  const running = Promise.all([
-    recipe("keepCopy", kv)("task/", copy, stop.signal),
-    recipe("work", kv)(({ key }: { key: string }) => handled.add(key), stop.signal),
-  ]);
+  const running = recipe("work", kv)(({ key }: { key: string }) => handled.add(key), stop.signal);
   await cluster.advance(500);
   cluster.pauseClient(kv, 3000);
   cluster.fault({ kind: "kill", replicas: ["r1"], forMs: 100 });
@@ -82,4 +59,35 @@ Deno.test("The manual's worker resumes with a job that failed after later ones w
   for (const name of "bcde") await kv.put(`task/${name}`, name);
   await assertRejects(() => shift("c"), Error, "job failed");
   assertEquals(await shift(), "cde");
+});
+
+Deno.test("The manual's leaders take turns, outlast an outage, and shut down without an error", async () => {
+  await using cluster = await SimCluster.start({
+    replicas: 3,
+    keyspace: { main: { keys: "text", mode: "strong" } },
+  });
+  const leading = new Set<number>();
+  let termCount = 0;
+  const instances = await Promise.all([0, 1, 2].map(async (number) => {
+    const kv = await cluster.connect();
+    const stop = new AbortController();
+    const work = async (signal: AbortSignal): Promise<void> => {
+      termCount++;
+      assertEquals(leading.add(number).size, 1);
+      await new Promise((resolve) => signal.addEventListener("abort", resolve));
+      leading.delete(number);
+    };
+    return { stop, ended: recipe("lead", kv, "recipes")("scheduler", work, stop.signal) };
+  }));
+  await cluster.advance(1000);
+  cluster.fault({ kind: "kill", replicas: ["r1", "r2", "r3"], forMs: 30_000 });
+  await cluster.advance(25_000);
+  assertEquals([leading.size, termCount], [0, 1]);
+  await cluster.advance(25_000);
+  const [first] = leading;
+  instances[first!]!.stop.abort();
+  await cluster.advance(500);
+  assertEquals([leading.size, leading.has(first!), termCount], [1, false, 3]);
+  for (const { stop } of instances) stop.abort();
+  await Promise.all(instances.map(({ ended }) => ended));
 });
