@@ -12,7 +12,6 @@ import {
   type Bearer,
   grantOf,
   requestProblem,
-  revoked,
   rightProblem,
   type Rules,
   visibleReply,
@@ -24,7 +23,11 @@ type ReplyResult = Result<Reply, Failure>;
 export class Gate {
   readonly #rules: Rules;
   /** The pending watch requests, each with its token and the callback that answers it. */
-  readonly #watches = new Set<{ readonly bearer: Bearer; readonly done: (answer: ReplyResult) => void }>();
+  readonly #watches = new Set<{
+    readonly bearer: Bearer;
+    readonly request: Request;
+    readonly done: (answer: ReplyResult) => void;
+  }>();
 
   /** `rules` is the running configuration, which changes in place. */
   constructor(rules: Rules) {
@@ -39,7 +42,7 @@ export class Gate {
   ): void {
     const problem = requestProblem(bearer, request, this.#rules);
     if (problem !== undefined) return done(fail(problem));
-    const watch = request.op === "watch" ? { bearer, done } : undefined;
+    const watch = request.op === "watch" ? { bearer, request, done } : undefined;
     if (watch !== undefined) this.#watches.add(watch);
     send((answer) => {
       if (watch !== undefined && !this.#watches.delete(watch)) return;
@@ -47,12 +50,14 @@ export class Gate {
     });
   }
 
-  /** Ends the watches of tokens that have been revoked. */
+  /** Ends the watches whose tokens have been revoked, or have lost the right to them. */
   configure(): void {
     for (const watch of this.#watches) {
-      if (grantOf(watch.bearer, this.#rules) !== undefined) continue;
+      const problem = requestProblem(watch.bearer, watch.request, this.#rules);
+      // Leave the watch of a dropped keyspace to the replica, which answers it with or without a token.
+      if (problem === undefined || problem.code === "unknown_keyspace") continue;
       this.#watches.delete(watch);
-      watch.done(fail(revoked(watch.bearer.name)));
+      watch.done(fail(problem));
     }
   }
 

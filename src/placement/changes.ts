@@ -24,7 +24,7 @@ export interface Change {
   readonly accept_loss?: readonly string[] | undefined;
   /** By keyspace: the name of a restore that begins, or null for a restore that ends. */
   readonly restores?: Readonly<Record<string, string | null>> | undefined;
-  /** By name: the rights of a token to create, or null to revoke the token. */
+  /** By name: the rights of a token to create or update, or null to revoke the token. */
   readonly tokens?: Readonly<Record<string, Grant | null>> | undefined;
   readonly certificates?: readonly string[] | undefined;
   /** The data format to which the cluster is raised. */

@@ -7,8 +7,10 @@ import { type ClusterTable, configOf } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { problemsText } from "../../config/table.ts";
 import { reasonOf } from "../../host/disk_error.ts";
+import { type Agreed, GRANT } from "../../protocol/agreed.ts";
 import { isFields, parseJson } from "../../protocol/fields.ts";
 import { compareKeys } from "../../protocol/key_order.ts";
+import { list, record, table, text } from "../../protocol/shape.ts";
 import { type BackupEntry, encodeFields, type Entries, parseValues, type Sizes, sizesOf } from "../entry.ts";
 import type { Reading, Sink } from "../read.ts";
 import type { Draft } from "./draft.ts";
@@ -31,7 +33,14 @@ export interface Head {
   readonly hidden_keyspaces?: number | "unknown" | undefined;
   /** Absent in backups of 0.5.0 and earlier. */
   readonly provenance?: Provenance | undefined;
+  /** This field and the next two are only in backups that were made with the secret, from 0.16.0 on. */
+  readonly tokens?: Agreed["tokens"];
+  readonly certificates?: Agreed["certificates"];
+  /** The fingerprint of the certificate authority, if that is derived from the secret. */
+  readonly authority?: string | undefined;
 }
+
+const ACCESS = record({ "tokens?": table(GRANT), "certificates?": list(text()), "authority?": text() });
 
 /** The summary of a keyspace in the last line of a backup. */
 export interface Saved extends Reading {
@@ -273,6 +282,7 @@ function headIn(fields: unknown): Pick<Contents, "head" | "config"> {
   if (typeof created !== "string" || typeof version !== "string" || !isFields(configuration)) {
     throw damaged("its first line is incomplete");
   }
+  if (!ACCESS.is({ ...fields })) throw damaged("its tokens are invalid");
   const config = configOf({ content: configuration });
   if (!config.ok) throw damaged(`its configuration is invalid (${problemsText(config.failure)})`);
   return { head: { ...fields, quartet_backup, created, version, configuration }, config: config.value };

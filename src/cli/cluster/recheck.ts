@@ -9,13 +9,13 @@
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { isSameContent } from "../../config/agreed.ts";
 import type { Change } from "../../placement/changes.ts";
-import type { Agreed } from "../../protocol/agreed.ts";
+import type { Agreed, Grant } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { UsageError } from "../text/arguments.ts";
 
 /** Throws `UsageError` if a token has this name. */
 export function requireFreeName(config: Agreed, name: string): void {
-  if (hashOf(config, name) !== undefined) {
+  if (grantIn(config, name) !== null) {
     throw new UsageError(`the token ${name} exists; revoke it first, or choose another name`);
   }
 }
@@ -29,10 +29,16 @@ export function recheck(
   { tokens = {}, certificates }: Pick<Change, "tokens" | "certificates">,
   { base, newest }: { readonly base: Agreed; readonly newest: Agreed },
 ): Result<"done" | "pending", Failure> {
-  const pending = Object.entries(tokens).filter(([name, grant]) => hashOf(newest, name) !== grant?.hash);
+  const pending = Object.entries(tokens).filter(([name, grant]) => !isSame(grantIn(newest, name), grant));
   for (const [name, grant] of pending) {
-    if (grant !== null) requireFreeName(newest, name);
-    else if (hashOf(newest, name) !== hashOf(base, name)) {
+    const before = grantIn(base, name);
+    const now = grantIn(newest, name);
+    if (before === null) requireFreeName(newest, name);
+    else if (grant !== null && !isSame(before, now)) {
+      const message =
+        `another command has changed or revoked the token ${name}; see quartet client token list`;
+      return fail({ code: "conflict", message });
+    } else if (now?.hash !== before.hash) {
       const message =
         `the token ${name} is revoked, but another command has created a new one of that name; ` +
         "to revoke that one too, repeat this command";
@@ -48,6 +54,10 @@ export function recheck(
   return fail({ code: "conflict", message });
 }
 
-function hashOf({ tokens = {} }: Agreed, name: string): string | undefined {
-  return Object.hasOwn(tokens, name) ? tokens[name]!.hash : undefined;
+function grantIn({ tokens = {} }: Agreed, name: string): Grant | null {
+  return Object.hasOwn(tokens, name) ? tokens[name]! : null;
+}
+
+function isSame(grant: Grant | null, other: Grant | null): boolean {
+  return isSameContent({ grant }, { grant: other });
 }

@@ -147,7 +147,7 @@ function variable(name: string): Result<string | undefined, Problem> {
  * Reads the secret from the file at `path`. For error messages, `by` is the variable or key that names the file,
  * and `given` is the path as the user has written it.
  */
-async function readSecret(
+export async function readSecret(
   path: string,
   { by, given, account }: {
     readonly by: string;

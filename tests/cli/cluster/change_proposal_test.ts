@@ -64,3 +64,19 @@ Deno.test("A proposal is not repeated over the certificates of another command",
   assert(verdict.kind === "failed");
   assertEquals(verdict.failure.code, "conflict");
 });
+
+Deno.test("An update of a token is retried only while no other command has changed or revoked that token", () => {
+  const old = { hash: "h", read: ["main"], write: [], monitor: false };
+  const wanted = { ...old, monitor: true };
+  const updating: FailedProposal = {
+    ...TIMED_OUT,
+    base: { ...BASE, tokens: { shop: old } },
+    request: { op: "configure", number: 4, content: OLD, tokens: { shop: wanted } },
+  };
+  const kindWith = (tokens: Agreed["tokens"]): string => verdictOn(updating, next({ tokens })).kind;
+  assertEquals(kindWith({ shop: wanted }), "done");
+  assertEquals(kindWith({ shop: old, other: old }), "retry");
+  for (const tokens of [undefined, { shop: { ...old, hash: "new" } }, { shop: { ...old, read: [] } }]) {
+    assertEquals(kindWith(tokens), "failed");
+  }
+});

@@ -111,7 +111,7 @@ async function secure(site: Site): Promise<void> {
   site.write("shop.js", example("await connect("));
   site.write("token", await site.run("token create shop"));
   await site.shell(`QUARTET_TOKEN=$(cat token) '${Deno.execPath()}' run -A -c '${ROOT}/deno.json' shop.js`);
-  assertStringIncludes(await site.run("token list", "token revoke"), "shop");
+  assertStringIncludes(await site.run("token update", "token list", "token revoke"), "shop");
   await site.shell(mentioned("security", "client secret"));
 }
 
@@ -123,7 +123,7 @@ async function backUp(site: Site): Promise<void> {
   }
   await site.shell(mentioned("backup", "systemctl enable"));
   const timer = "/etc/systemd/system/timers.target.wants/quartet-backup.timer";
-  await site.shell(`test -L ${timer}; systemd-analyze verify /etc/systemd/system/quartet-backup.*`);
+  await site.shell(`test -L ${timer}; systemd-analyze verify /etc/systemd/system/quartet-[ab]*`);
   await site.shell(commandOf(example("[Timer]")));
   site.write("people.csv", "email,name\nada@example.com,Ada\n");
   await site.run("client export", "client import", "restore --cancel", "client repair");
@@ -154,6 +154,7 @@ async function recover(site: Site): Promise<void> {
 }
 
 async function startFromBackup(site: Site): Promise<void> {
+  await site.shell(`umask 077; sed -n 's/^secret = "\\([^"]*\\)".*/\\1/p' cluster.toml > lab.secret`);
   await site.shell(`mkdir new; cd new; ${example("init --from")}; grep carts cluster.toml`);
   await site.shell(`mkdir practice; cd practice; ${example("--local 3")}; ${example("restore ../")}`);
   await site.shell("cd practice; quartet replica --local stop");

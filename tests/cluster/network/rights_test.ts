@@ -1,5 +1,13 @@
 /** Tokens on real replicas: what each right allows in every request and route, and how tokens end. @module */
-import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertRejects,
+  assertStringIncludes,
+  assertThrows,
+} from "@std/assert";
+import { attempt } from "../../../src/base/attempt.ts";
 import { Caller } from "../../../src/client/caller.ts";
 import { Connection } from "../../../src/client/connection.ts";
 import { connect } from "../../../src/client/library/connect.ts";
@@ -9,6 +17,7 @@ import type { Request } from "../../../src/protocol/request.ts";
 import { REQUEST_RIGHTS, routeRight } from "../../../src/protocol/rights.ts";
 import { generateSecret } from "../../../src/transport/secret_proof.ts";
 import type { TestMember } from "../../../src/testing/cluster_toml.ts";
+import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, type LocalCluster, runQuartet } from "../../harness/processes.ts";
 import { PATIENT } from "../../harness/cluster_file.ts";
 
@@ -236,6 +245,40 @@ clusterTest(
       JSON.stringify([reader, writer]),
     );
     assertEquals(await setup(), setupBefore);
+  },
+);
+
+clusterTest(
+  "rights: an update keeps the token, and its connections and watches follow at once",
+  CLUSTER,
+  async (cluster) => {
+    const [{ host, port, httpPort }] = cluster.places as [TestMember];
+    const token = await create(cluster, "shop --read main");
+    await using kv = await connect({ addresses: `${host}:${port}`, token });
+    const ledger = kv.keyspace("ledger");
+    await assertRejects(() => ledger.put(KEY, "1"), QuartetError, "may not");
+    const headers = { authorization: `Bearer ${token}` };
+    const stream = await fetch(`http://${host}:${httpPort}/v1/keyspaces/main/watch`, { headers });
+    const cache = await kv.cache();
+    const watching = assertRejects(() => kv.watch().next(), QuartetError, "needs the right read");
+    await kv.get(KEY);
+
+    await cluster.expectExit("token update shop --write ledger");
+    await cluster.expectExit(`put ${KEY} ${HIDDEN}`);
+    const streamed = await stream.text();
+    assert(streamed.includes("forbidden") && !streamed.includes(HIDDEN), streamed);
+    await watching;
+    assertThrows(() => cache.get(KEY), QuartetError, "needs the right read");
+    await assertRejects(() => kv.get(KEY), QuartetError, "may not");
+    await ledger.put(KEY, "1");
+
+    await cluster.expectExit("token update shop --read main");
+    await eventually(() => attempt(() => cache.get(KEY)) === HIDDEN, {
+      withinMs: 20_000,
+      what: "the cache recovers",
+    });
+    await cluster.expectExit("token update none --read main", 4);
+    await cluster.expectExit("token update shop", 2);
   },
 );
 

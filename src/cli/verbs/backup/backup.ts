@@ -41,6 +41,7 @@ import {
   writeOutput,
 } from "./job.ts";
 import { saveKeyspaces, type Shortfall, shortfallError } from "./save_keyspaces.ts";
+import { savedAccess } from "./saved_tokens.ts";
 
 const IN_DOUBT: Failure = {
   code: "malformed_request",
@@ -54,9 +55,10 @@ export const BACKUP: Verb = defineVerb({
   words: "[verify] FILE",
   summary: "copies the running cluster into a file, or verifies one",
   details:
-    `Saves all keyspaces, or those in --keyspace A,B, and the configuration without the secret. A strong keyspace is read at
-one point of its log. An eventual one has every write that was acknowledged before the backup began, which takes all its
-replicas. While other clients are busy, backup and export slow down; a token needs the right monitor for that.
+    `Saves all keyspaces, or those in --keyspace A,B, and the configuration without the secret. With the secret, it also saves
+the names, rights and hashes of the tokens. A strong keyspace is read at one point of its log. An eventual one has every
+write that was acknowledged before the backup began, which takes all its replicas.
+While other clients are busy, backup and export slow down; a token needs the right monitor for that.
 
 If a replica is still away after --timeout (30s), or a token cannot read a keyspace, the command saves what it can read
 as FILE.new-N, marks that file as in doubt, and fails. Every exit code but 0 is an alarm.
@@ -153,6 +155,7 @@ async function backUp(
       configuration: job.agreed.content,
       hidden_keyspaces: job.hiddenKeyspaces,
       provenance: job.provenance,
+      ...await savedAccess(job),
     });
     const shortfalls = await saveKeyspaces(job, writer, { keyspaces, acceptsDoubt });
     const isInDoubt = shortfalls.length > 0;
@@ -285,7 +288,7 @@ function keyspaceRows(
 
 function contentsObject(contents: Contents): Record<string, unknown> {
   const {
-    head: { quartet_backup: format, created, version, hidden_keyspaces },
+    head: { quartet_backup: format, created, version, hidden_keyspaces, tokens },
     config: { cluster },
     sha256,
   } = contents;
@@ -297,6 +300,7 @@ function contentsObject(contents: Contents): Record<string, unknown> {
     keyspaces: keyspaceRows(contents),
     left_out: leftOut(contents),
     hidden_keyspaces,
+    tokens: tokens && Object.keys(tokens),
     ...contents.isInDoubt && { in_doubt: true },
     sha256,
   };
@@ -304,6 +308,7 @@ function contentsObject(contents: Contents): Record<string, unknown> {
 
 function contentsLines(contents: Contents): string[] {
   const rows = keyspaceRows(contents);
+  const tokens = Object.keys(contents.head.tokens ?? {});
   return [
     ...formatTable([
       ["keyspace", "kind", "keys", "values", "log index"],
@@ -313,5 +318,6 @@ function contentsLines(contents: Contents): string[] {
     ]),
     ...rows.flatMap(({ name, doubt }) => doubt === undefined ? [] : [`doubt: ${name} ${doubt}`]),
     ...leftOutLines(contents),
+    ...tokens.length > 0 ? [`tokens: ${tokens.join(" ")}`] : [],
   ];
 }

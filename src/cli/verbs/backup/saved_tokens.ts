@@ -1,0 +1,143 @@
+/** Puts the tokens of a cluster into a backup, and brings them back. @module */
+import { persist } from "../../../backup/cluster.ts";
+import type { Head } from "../../../backup/files/backup_file.ts";
+import { isSameCluster } from "../../../backup/files/provenance.ts";
+import { InputError } from "../../../backup/files/text.ts";
+import { counted } from "../../../base/counted.ts";
+import { orThrow } from "../../../client/library/quartet_error.ts";
+import type { ConfigStatus, Grant } from "../../../protocol/agreed.ts";
+import { TOKEN_PREFIX } from "../../../protocol/rights.ts";
+import { isGenerated } from "../../../protocol/secret_text.ts";
+import { ancestorsOf } from "../../../transport/tls/authority.ts";
+import { parseCertificate } from "../../../transport/tls/certificate.ts";
+import { authorityCertificate } from "../../../transport/tls/issue.ts";
+import { wholeConfiguration } from "../../cluster/newest.ts";
+import { UsageError } from "../../text/arguments.ts";
+import { changeTokens, tokenLines } from "../token.ts";
+import type { Job } from "./job.ts";
+
+type Tokens = Readonly<Record<string, Grant>>;
+
+/** What the head of a new backup says about tokens. Nothing, unless the job has the secret. */
+export async function savedAccess(job: Job): Promise<Pick<Head, "tokens" | "certificates" | "authority">> {
+  const secret = secretOf(job);
+  if (secret === undefined) return {};
+  const { tokens = {}, certificates } = await wholeOf(job);
+  const isDerived = isGenerated(secret) && job.call.credentials?.authority === undefined;
+  const authority = isDerived ? parseCertificate(await authorityCertificate(secret))?.fingerprint : undefined;
+  return { tokens, certificates, authority };
+}
+
+/** A warning if those who trusted the cluster of a backup will not trust one with this secret and these certificates. */
+export async function trustWarning(
+  { authority }: Head,
+  secret: string,
+  certificates: readonly string[] = [],
+): Promise<string | undefined> {
+  if (authority === undefined) return undefined;
+  const own = isGenerated(secret) ? [await authorityCertificate(secret)] : [];
+  const trusted = own.flatMap((pem) => [pem, ...ancestorsOf(pem, certificates).map((each) => each.own)]);
+  if (trusted.some((pem) => parseCertificate(pem)?.fingerprint === authority)) return undefined;
+  return "warning: the backup was made with another secret, so over TLS its tokens and saved certificates will not " +
+    "trust this cluster; quartet client init --from FILE --secret-file FILE keeps the old secret";
+}
+
+/** Brings back the tokens of a backup whose names are free in the cluster. */
+export class TokenRestore {
+  /** The tokens that the cluster lacks. */
+  readonly missing: Tokens;
+  /** Whether the cluster looks like a replacement for that of the backup: it is another one, and has no tokens. */
+  readonly isReplacement: boolean;
+  readonly #job: Job;
+  readonly #head: Head;
+  readonly #base: ConfigStatus;
+
+  /** Undefined if the backup has no tokens, or the job has no secret. */
+  static async of(job: Job, head: Head): Promise<TokenRestore | undefined> {
+    if (Object.keys(head.tokens ?? {}).length === 0 || secretOf(job) === undefined) return undefined;
+    return new TokenRestore(job, head, await wholeOf(job));
+  }
+
+  private constructor(job: Job, head: Head, base: ConfigStatus) {
+    const { tokens: present = {}, content: configuration } = base;
+    this.#job = job;
+    this.#head = head;
+    this.#base = base;
+    const saved = Object.entries(head.tokens!);
+    this.missing = Object.fromEntries(saved.filter(([name]) => !Object.hasOwn(present, name)));
+    const isSame = isSameCluster(head, {
+      configuration,
+      provenance: { ...job.provenance, local: undefined },
+    });
+    this.isReplacement = !isSame && Object.keys(present).length === 0;
+  }
+
+  /** Lists the missing tokens, and what may keep applications from using those of the backup. */
+  async show(): Promise<void> {
+    const job = this.#job;
+    const { tokens: present = {}, certificates } = this.#base;
+    for (const [name, { hash }] of Object.entries(this.#head.tokens!)) {
+      const isTaken = Object.hasOwn(present, name) && present[name]!.hash !== hash;
+      if (isTaken) job.note(`the cluster has another token named ${name}, which stays`);
+    }
+    if (Object.keys(this.missing).length === 0) return;
+    for (const line of tokenLines(this.missing)) job.note(line);
+    job.note(
+      `these are the tokens of ${this.#head.created}; one that was revoked since then would work again`,
+    );
+    const warning = await trustWarning(this.#head, secretOf(job)!, certificates);
+    if (warning !== undefined) job.note(warning);
+  }
+
+  /** Whether the user agrees. Undefined if there is no terminal in which to ask. */
+  ask(): boolean | undefined {
+    if (this.#job.call.isStdinTaken === true || !Deno.stdin.isTerminal()) return undefined;
+    const count = counted(Object.keys(this.missing).length, "token");
+    return /^y(es)?$/i.test(prompt(`restore ${count}? [y/N]`) ?? "");
+  }
+
+  /** Adds the missing tokens, and the certificates that let a token from before a change of the secret trust the cluster. */
+  async write(): Promise<void> {
+    const base = await wholeOf(this.#job);
+    const free = Object.entries(this.missing).filter(([name]) => !Object.hasOwn(base.tokens ?? {}, name));
+    const saved = this.#head.certificates;
+    const certificates = saved && [...new Set([...saved, ...base.certificates ?? []])];
+    const change = { tokens: Object.fromEntries(free), certificates };
+    const call = { ...this.#job.call, timeoutMs: this.#job.cluster.patienceMs };
+    orThrow(await changeTokens(call, base, change, { waitsForAll: false }));
+  }
+}
+
+/** Runs `restore --tokens`. */
+export async function restoreOnlyTokens(
+  job: Job,
+  head: Head,
+  { isDryRun, isAgreed }: { readonly isDryRun: boolean; readonly isAgreed: boolean },
+): Promise<void> {
+  if (secretOf(job) === undefined) {
+    throw new UsageError("tokens need a cluster with a secret, and that secret");
+  }
+  if (head.tokens === undefined) {
+    throw new InputError("this backup has no tokens: it was made without the secret, or before 0.16.0");
+  }
+  const restore = await TokenRestore.of(job, head);
+  const tokens = Object.keys(restore?.missing ?? {});
+  await restore?.show();
+  if (isDryRun) return job.report({ dry_run: true, tokens }, [], "nothing was written");
+  if (tokens.length > 0) {
+    const answer = isAgreed || restore!.ask();
+    if (!answer) {
+      throw new UsageError(`no token was restored${answer === undefined ? "; in a script, add --yes" : ""}`);
+    }
+    await restore!.write();
+  }
+  job.report({ dry_run: false, tokens }, [], `restored ${counted(tokens.length, "token")}`);
+}
+
+function secretOf({ call: { credentials: { secret } = {} } }: Job): string | undefined {
+  return secret?.startsWith(TOKEN_PREFIX) ? undefined : secret;
+}
+
+function wholeOf(job: Job): Promise<ConfigStatus> {
+  return persist(job.cluster, async () => orThrow(await wholeConfiguration(job.call)));
+}
