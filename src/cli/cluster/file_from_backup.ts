@@ -4,6 +4,7 @@ import { leftOutLines } from "../../backup/files/coverage.ts";
 import type { Contents } from "../../backup/files/backup_file.ts";
 import { fittedTable } from "../../backup/keyspaces.ts";
 import { printable } from "../../base/printable.ts";
+import { isLoopback } from "../../config/cluster.ts";
 import { Output } from "../text/output.ts";
 import { Progress } from "../text/progress.ts";
 import { contentsOf } from "../verbs/backup/backup.ts";
@@ -26,9 +27,8 @@ export function fileFromBackup(backup: Contents, ...made: Parameters<typeof newC
   const keyspaces = [...config.keyspaces].map((
     [name, each],
   ) => [name, fittedTable(configuration, each, made[0])]);
-  const tls = secret === undefined || config.settings.tls === "off" || made[1].places
-    ? (own as { tls?: string }).tls
-    : config.settings.tls;
+  const isRemote = made[1].places?.some(({ host }) => !isLoopback(host));
+  const tls = secret === undefined || isRemote ? (own as { tls?: string }).tls : config.settings.tls;
   const settings = { ...configuration.settings as object, tls };
   const content = {
     ...configuration,

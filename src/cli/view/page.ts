@@ -50,8 +50,9 @@ export function typedHealth(
   const isAnyUp = statusesIn(views).length > 0;
   const remedies = health.remedies?.map((remedy) => typedRemedy(remedy, invocation, { isAnyUp }));
   const causes = health.causes.map((cause) => typedCause(cause, invocation));
-  const { command } = typedRemedy({ text: "", command: FINISH_COMMAND }, invocation);
-  const notes = health.notes?.map((note) => note.replace(FINISH_COMMAND, () => command));
+  const notes = health.notes?.map((text) =>
+    text.replace(FINISH_COMMAND, (command) => typedRemedy({ text, command }, invocation).command)
+  );
   return { ...health, causes, ...(remedies && { remedies }), ...(notes && { notes }) };
 }
 

@@ -76,6 +76,8 @@ clusterTest("In a script, a new cluster gets the tokens only with --yes", OPTION
   await using next = await LocalCluster.start(OPTIONS);
   assertStringIncludes((await next.expectExit(`restore ${file}`)).stderr, "--tokens brings them back");
   await next.expectExit(`restore ${file} --keyspace main --yes`);
+  const planned = await next.expectExit(`restore ${file} --dry-run --yes --json`);
+  assertEquals(JSON.parse(planned.stdout).tokens, ["shop", "feed"]);
   assertEquals(await tokensOf(next), []);
   const { stdout, stderr } = await next.expectExit(`restore ${file} --yes --json`);
   assertEquals([JSON.parse(stdout).tokens, /warning/.test(stderr)], [["shop", "feed"], false]);
@@ -91,9 +93,23 @@ clusterTest(
   async (cluster) => {
     const { file } = await backUp(cluster);
     await using next = await LocalCluster.start(OPTIONS);
+    const [command, words] = quartetCommand(binaryUnderTest(), [
+      "client",
+      "--config",
+      next.config,
+      "restore",
+      file,
+    ]);
+    await using script = Terminal.open("sh", [
+      "-c",
+      '"$@" > /dev/null; echo "exit $?"',
+      "sh",
+      command,
+      ...words,
+    ]);
+    await script.shows("exit 0");
     for (const [answer, tokens] of [["", []], ["y", ["feed", "shop"]]] as const) {
-      const words = ["client", "--config", next.config, "restore", file];
-      await using terminal = Terminal.open(...quartetCommand(binaryUnderTest(), words));
+      await using terminal = Terminal.open(command, words);
       await terminal.shows(/shop +main.*restore 2 tokens\? \[y\/N\]/s);
       await terminal.enter(answer);
       await terminal.shows("is restored");

@@ -105,9 +105,9 @@ async function http(terminal: Terminal): Promise<void> {
 }
 
 async function queue(terminal: Terminal): Promise<void> {
-  terminal.save("queue.ts", programWith("// queue.ts"));
-  terminal.save("mail.ts", programWith("// mail.ts"));
-  const output = await terminal.run(`${RUN} --check --quiet mail.ts 2>&1`);
+  terminal.save("queue.mts", programWith("// queue.mts"));
+  terminal.save("mail.mts", programWith("// mail.mts"));
+  const output = await terminal.run(`${RUN} --check --quiet mail.mts 2>&1`);
   assertEquals(output.trim().split("\n").sort(), [
     "sending to ann@example.com",
     "sending to bob@example.com",

@@ -21,7 +21,7 @@ const LINES_MAX = 50;
 
 /** Each worker counts its runs, and fails the job "bad". The effect of a job is one increment. */
 const TYPESCRIPT_WORKER = `import { connect } from "quartet-kv";
-import { work } from "./queue.ts";
+import { work } from "./queue.mts";
 const kv = await connect({ addresses: Deno.args });
 await work(kv, async (data) => {
   await kv.increment(data === "bad" ? "runs/bad" : "runs/typescript");
@@ -49,12 +49,12 @@ interface Recipe {
 
 /** Saves both recipes with shorter times, and imports the one in TypeScript. */
 async function saveRecipes({ directory }: LocalCluster): Promise<Recipe> {
-  for (const name of ["queue.ts", "job_queue.py"]) {
+  for (const name of ["queue.mts", "job_queue.py"]) {
     const [code] = new RegExp(`^(//|#) ${name}\n[^]*?(?=^\`\`\`)`, "m").exec(manualPage("recipes")!)!;
     assert(code.split("\n").length <= LINES_MAX + 1, `${name} is too long`);
     await Deno.writeTextFile(join(directory, name), code.replace("30_000, 1000,", "3000, 20,"));
   }
-  return await import(toFileUrl(join(directory, "queue.ts")).href);
+  return await import(toFileUrl(join(directory, "queue.mts")).href);
 }
 
 clusterTest(
@@ -95,10 +95,10 @@ clusterTest(
     const names = ["from python"];
     const workers = [0, 1, 2, 3].map(start);
     try {
-      await kv.transaction({ then: [job("bad")] });
+      await kv.transaction({ then: [job("bad"), { op: "put", key: "queue/paused", value: "no" }] });
       for (let round = 0; round < sized(8, 100); round++) {
         const added = Array.from({ length: 30 }, (_, at) => `${round}.${at}`);
-        await kv.transaction({ then: added.map((name, at) => job(name, at % 3 === 0 ? 300 : 0)) });
+        await kv.transaction({ then: added.map((name, at) => job(name, at % 3 === 0 ? 299.5 : 0)) });
         names.push(...added);
         await eventually(async () => await kv.count("done/") >= names.length - 20, {
           withinMs: 120_000,
@@ -111,7 +111,7 @@ clusterTest(
         await cluster.kill9(leader);
         await cluster.start(leader);
       }
-      await eventually(async () => await kv.count("queue/") === 0, {
+      await eventually(async () => await kv.count("queue/0") === 0, {
         withinMs: 120_000,
         what: "the queue is empty",
       });

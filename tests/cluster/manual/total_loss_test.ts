@@ -29,7 +29,7 @@ async function start(site: ManualSite, directory: string): Promise<void> {
 
 Deno.test(
   unless(
-    await whyNoNamespaces() ?? await whyNoProgram("node", "python3"),
+    await whyNoNamespaces() ?? await whyNoProgram("node", "python3", "curl"),
     "After a total loss, programs go on with their tokens, also with those from before a new secret",
   ),
   async () => {
@@ -62,6 +62,11 @@ Deno.test(
     const [init, restore] = section.match(/^quartet .*/gm)!;
     assertNotMatch(await site.shell(`cd new; ${init} 2>&1`), /warning/);
     await start(site, "new");
+    // A saved certificate works again even without the tokens.
+    await site.shell(`cd new; ${restore}`);
+    await site.shell(
+      "curl --fail --retry 5 --retry-all-errors --cacert quartet.pem https://10.0.0.1:8411/healthz",
+    );
     await site.shell(`cd new; ${restore} --yes`);
     assertEquals(await site.shell(programs), "5\n6\n7\n8\n");
     await site.stop(...IDS);

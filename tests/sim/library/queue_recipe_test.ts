@@ -8,12 +8,12 @@ import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 
 interface Recipe {
   job(data: string): Operation;
-  work(kv: KvClient, handle: () => Promise<Operation[]>, signal: AbortSignal): Promise<void>;
+  work(kv: KvClient, handle: () => Promise<void>, signal: AbortSignal): Promise<void>;
 }
 
 /** The recipe, with the clock of the cluster and seeded random numbers. */
 async function recipeOn(cluster: SimCluster): Promise<Recipe> {
-  const [code] = /^\/\/ queue\.ts\n[^]*?(?=^```)/m.exec(manualPage("recipes")!)!;
+  const [code] = /^\/\/ queue\.mts\n[^]*?(?=^```)/m.exec(manualPage("recipes")!)!;
   const body = code.replaceAll(/^(import .*|export )/gm, "").replaceAll("Math.random", "random");
   const module = `export default (sleep, Date, random, crypto) => { ${body}; return { job, work }; };`;
   const { default: make } = await import(`data:application/typescript,${encodeURIComponent(module)}`);
@@ -47,7 +47,7 @@ for (const [atOnce, rounds] of [[120, 2], [1, 100]] as const) {
         if (!result.succeeded) lostCount++;
         return result;
       };
-      await work(worker, () => Promise.resolve([]).finally(() => doneCount++), stop.signal);
+      await work(worker, () => Promise.resolve().finally(() => doneCount++), stop.signal);
     });
     for (let round = 1; round <= rounds; round++) {
       await kv.transaction({ then: Array.from({ length: atOnce }, () => job("")) });

@@ -76,6 +76,7 @@ Deno.test("The manual's leaders take turns, outlast an outage, and shut down wit
       assertEquals(leading.add(number).size, 1);
       await new Promise((resolve) => signal.addEventListener("abort", resolve));
       leading.delete(number);
+      if (number !== 1) signal.throwIfAborted();
     };
     return { stop, ended: recipe("lead", kv, "recipes")("scheduler", work, stop.signal) };
   }));

@@ -43,7 +43,7 @@ export async function trustWarning(
 }
 
 /** Brings back the tokens of a backup whose names are free in the cluster. */
-export class TokenRestore {
+class TokenRestore {
   /** The tokens that the cluster lacks. */
   readonly missing: Tokens;
   /** Whether the cluster looks like a replacement for that of the backup: it is another one, and has no tokens. */
@@ -52,9 +52,10 @@ export class TokenRestore {
   readonly #head: Head;
   readonly #base: ConfigStatus;
 
-  /** Undefined if the backup has no tokens, or the job has no secret. */
+  /** Undefined if the backup has neither tokens nor certificates, or the job has no secret. */
   static async of(job: Job, head: Head): Promise<TokenRestore | undefined> {
-    if (Object.keys(head.tokens ?? {}).length === 0 || secretOf(job) === undefined) return undefined;
+    const isEmpty = Object.keys(head.tokens ?? {}).length === 0 && head.certificates === undefined;
+    if (isEmpty || secretOf(job) === undefined) return undefined;
     return new TokenRestore(job, head, await wholeOf(job));
   }
 
@@ -63,7 +64,7 @@ export class TokenRestore {
     this.#job = job;
     this.#head = head;
     this.#base = base;
-    const saved = Object.entries(head.tokens!);
+    const saved = Object.entries(head.tokens ?? {});
     this.missing = Object.fromEntries(saved.filter(([name]) => !Object.hasOwn(present, name)));
     const isSame = isSameCluster(head, {
       configuration,
@@ -76,7 +77,7 @@ export class TokenRestore {
   async show(): Promise<void> {
     const job = this.#job;
     const { tokens: present = {}, certificates } = this.#base;
-    for (const [name, { hash }] of Object.entries(this.#head.tokens!)) {
+    for (const [name, { hash }] of Object.entries(this.#head.tokens ?? {})) {
       const isTaken = Object.hasOwn(present, name) && present[name]!.hash !== hash;
       if (isTaken) job.note(`the cluster has another token named ${name}, which stays`);
     }
@@ -89,30 +90,63 @@ export class TokenRestore {
     if (warning !== undefined) job.note(warning);
   }
 
-  /** Whether the user agrees. Undefined if there is no terminal in which to ask. */
+  /** Whether the user agrees. Undefined if nobody would see the question, or could answer it. */
   ask(): boolean | undefined {
-    if (this.#job.call.isStdinTaken === true || !Deno.stdin.isTerminal()) return undefined;
+    const { isStdinTaken, output } = this.#job.call;
+    const isAttended = [Deno.stdin, Deno.stdout, Deno.stderr].every((stream) => stream.isTerminal());
+    if (isStdinTaken === true || output.isJson || !isAttended) return undefined;
     const count = counted(Object.keys(this.missing).length, "token");
     return /^y(es)?$/i.test(prompt(`restore ${count}? [y/N]`) ?? "");
   }
 
-  /** Adds the missing tokens, and the certificates that let a token from before a change of the secret trust the cluster. */
-  async write(): Promise<void> {
+  /** Adds these tokens, and the certificates by which clients from before a change of the secret trust the cluster. */
+  async write(tokens: Tokens): Promise<void> {
     const base = await wholeOf(this.#job);
-    const free = Object.entries(this.missing).filter(([name]) => !Object.hasOwn(base.tokens ?? {}, name));
-    const saved = this.#head.certificates;
-    const certificates = saved && [...new Set([...saved, ...base.certificates ?? []])];
+    const free = Object.entries(tokens).filter(([name]) => !Object.hasOwn(base.tokens ?? {}, name));
+    const present = base.certificates ?? [];
+    const added = (this.#head.certificates ?? []).filter((pem) => !present.includes(pem));
+    if (free.length + added.length === 0) return;
+    const certificates = added.length > 0 ? [...added, ...present] : undefined;
     const change = { tokens: Object.fromEntries(free), certificates };
     const call = { ...this.#job.call, timeoutMs: this.#job.cluster.patienceMs };
     orThrow(await changeTokens(call, base, change, { waitsForAll: false }));
   }
 }
 
+interface TokenOptions {
+  readonly isDryRun: boolean;
+  readonly isAgreed: boolean;
+}
+
+/**
+ * Ends a restore of keys: if that was whole, and has rebuilt a lost cluster, restores the tokens with the user's consent.
+ * Returns their names, and says which ones stay out. A dry run returns those that the user would be asked for.
+ */
+export async function restoreTokensAfterKeys(
+  job: Job,
+  head: Head,
+  { isWhole, isDryRun, isAgreed }: TokenOptions & { readonly isWhole: boolean },
+): Promise<string[]> {
+  const restore = await TokenRestore.of(job, head);
+  if (restore === undefined) return [];
+  const names = Object.keys(restore.missing);
+  if (isWhole && restore.isReplacement) {
+    await restore.show();
+    if (isDryRun) return names;
+    const isWanted = names.length === 0 || isAgreed || restore.ask();
+    await restore.write(isWanted ? restore.missing : {});
+    if (isWanted) return names;
+  }
+  if (names.length === 0) return [];
+  job.note(`tokens of the backup that stay out: ${names.join(" ")}; restore FILE --tokens brings them back`);
+  return [];
+}
+
 /** Runs `restore --tokens`. */
 export async function restoreOnlyTokens(
   job: Job,
   head: Head,
-  { isDryRun, isAgreed }: { readonly isDryRun: boolean; readonly isAgreed: boolean },
+  { isDryRun, isAgreed }: TokenOptions,
 ): Promise<void> {
   if (secretOf(job) === undefined) {
     throw new UsageError("tokens need a cluster with a secret, and that secret");
@@ -129,8 +163,8 @@ export async function restoreOnlyTokens(
     if (!answer) {
       throw new UsageError(`no token was restored${answer === undefined ? "; in a script, add --yes" : ""}`);
     }
-    await restore!.write();
   }
+  await restore?.write(restore.missing);
   job.report({ dry_run: false, tokens }, [], `restored ${counted(tokens.length, "token")}`);
 }
 
