@@ -119,7 +119,7 @@ async function measureStart(binary: string | undefined): Promise<Report> {
 /** Without a peer, `--library` runs once for Redis and once for etcd. */
 async function main(args: readonly string[]): Promise<number> {
   const options = parseBenchOptions(args);
-  if (!options.isLibrary || options.peer !== undefined || options.mode === "help") {
+  if (!options.isLibrary || options.peer !== undefined || options.mode !== "load") {
     return await bench(options);
   }
   for (const { version } of [PEERS.redis, PEERS.etcd]) await version();
