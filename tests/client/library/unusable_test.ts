@@ -89,6 +89,11 @@ const ROWS: Record<Exclude<keyof KvClient, ForOneKey | WithoutKeys>, readonly Ro
     ...[{ key: "a/1" }, { separator: "/" }, { onReset: true }].map((second) => refused("a/", second)),
     ...["now", 0, null, new Date(1)].map((after) => refused("a/", { after })),
   ],
+  cache: [
+    ...[...BARE, no, null, 7, { prefix: "a/" }].map((prefix) => refused(prefix)),
+    ...UNUSABLE_SECOND.map((second) => refused("a/", second)),
+    ["accepted", ["a/", { timeout_ms: 5000 }], BOTH],
+  ],
   deletePrefix: [
     ...[...BARE, no, undefined, ""].map((prefix) => refused(prefix)),
     ...[...UNUSABLE_SECOND, { before: undefined }].map((second) => refused("a/", second)),
@@ -144,6 +149,7 @@ async function listedBy(
   if (method === "keys" || method === "scan") return await keysIn(call() as AsyncIterable<string>);
   if (method === "watch") return await keysSeenBy(cluster, kv, call() as ReturnType<KvClient["watch"]>);
   const result = await call();
+  if (method === "cache") return [...(result as ReadonlyMap<string, string>).keys()].join(" ");
   if (method === "keyspace") await (result as KvClient).deleteRange({ all: true });
 }
 
