@@ -145,14 +145,12 @@ export class KeptLog {
   /** Adds applied entries, and drops what exceeds the limit of this group. */
   add(span: StoredRun, appliedIndex: number): void {
     if (this.#begin > 0) this.#dropped ??= { last: this.#begin, bytes: 0 };
-    if (this.#dropped === undefined) {
-      // Always drop the first span of a group's log, so that a member with an empty log must get a snapshot.
-      // Only a snapshot deletes the values that such a member may have left from an earlier membership.
-      this.clear();
-      this.#dropped = span;
-    } else this.#push(span);
+    this.#push(span);
+    // Always drop the first span of a group's log, so that a member with an empty log must get a snapshot.
+    // Only a snapshot deletes the values that such a member may have left from an earlier membership.
+    if (this.#dropped === undefined) this.#dropOldest();
     this.#dropExcess(appliedIndex);
-    this.#owner.compact(this.#dropped.last);
+    this.#owner.compact(this.#dropped!.last);
   }
 
   /**
