@@ -16,7 +16,6 @@ const MOVES: DrawOptions = {
 const TOMBSTONES: DrawOptions = { hasDeletes: true, graceMs: 200 };
 
 const MOVER = "replica/configuration/mover.ts";
-const STORED = "replica/configuration/stored.ts";
 const CONFIGURATION = "replica/configuration/configuration.ts";
 
 /** The planted bugs, by name. */
@@ -110,7 +109,7 @@ export const MOVE_BUGS = {
   /** A replica that restarts with an old file, in which one value was changed, takes all of that file. */
   old_file_counts: {
     changes: [{
-      file: STORED,
+      file: "replica/configuration/baseline.ts",
       find: "  if (chosen.value.identity !== undefined) return",
       put: `if (chosen.value.step === undefined) {
     return { ...stored, file: content, vote: { ...vote, chosen: { ...chosen, value: { ...chosen.value, content } } } };
@@ -136,7 +135,7 @@ export const MOVE_BUGS = {
   /** A new directory votes on the configuration as if it remembered the votes of the lost one. */
   new_disk_votes: {
     changes: [{
-      file: STORED,
+      file: "replica/configuration/configuration_start.ts",
       find: "value: { content } }, abstains: true },",
       put: "value: { content } } },",
     }],

@@ -5,7 +5,7 @@
 import type { ClusterConfig } from "../config/cluster.ts";
 import { modeAdvice, replicaAccount } from "../config/file/mode_advice.ts";
 import { isOpenToOthers, modeText } from "../config/file/secret.ts";
-import { type ConfigurationStart, startKeysProblem } from "../replica/configuration/stored.ts";
+import { type ConfigurationStart, startKeysProblem } from "../replica/configuration/configuration_start.ts";
 import type { Engine } from "../storage/engine.ts";
 import { DirectoryError } from "../storage/identity.ts";
 import type { Log } from "../ports.ts";

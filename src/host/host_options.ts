@@ -5,7 +5,7 @@ import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Log } from "../ports.ts";
 import type { ActiveFault } from "../protocol/fault.ts";
 import type { Listing } from "../replica/configuration/lone_file.ts";
-import type { ConfigurationStart } from "../replica/configuration/stored.ts";
+import type { ConfigurationStart } from "../replica/configuration/configuration_start.ts";
 import type { HostNews } from "../replica/core/event.ts";
 import type { ConnectionCheck } from "../transport/transport_options.ts";
 

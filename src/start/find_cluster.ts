@@ -11,13 +11,8 @@ import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
 import { rebuild, type Remedy } from "../protocol/remedy.ts";
 import type { Reply } from "../protocol/reply.ts";
-import {
-  CONFIGURATION_FILE,
-  type ConfigurationStart,
-  isUnjoined,
-  startOf,
-  type StoredConfiguration,
-} from "../replica/configuration/stored.ts";
+import { type ConfigurationStart, startOf } from "../replica/configuration/configuration_start.ts";
+import { CONFIGURATION_FILE, isUnjoined, type StoredConfiguration } from "../replica/configuration/stored.ts";
 import type { Known } from "../messages/configuration.ts";
 import { readConfiguration } from "../replica/configuration_file.ts";
 import { MANIFEST } from "../storage/manifest.ts";

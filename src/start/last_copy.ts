@@ -9,7 +9,7 @@ import type { Disk, StoreReader } from "../ports.ts";
 import { keepingAdvice } from "../protocol/only_copies.ts";
 import { giveUpLastCopy } from "../protocol/remedy.ts";
 import type { Status } from "../protocol/status.ts";
-import { runningConfig } from "../replica/configuration/stored.ts";
+import { runningConfig } from "../replica/configuration/configuration_start.ts";
 import { mergeOf } from "../replica/merge.ts";
 import type { Entries } from "../storage/entries.ts";
 import { readStore } from "../storage/recovery/inspection.ts";

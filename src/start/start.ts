@@ -5,7 +5,11 @@
 import { fail, ok, type Result } from "../base/failure.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import type { Disk } from "../ports.ts";
-import { type ConfigurationStart, runningConfig, spentText } from "../replica/configuration/stored.ts";
+import {
+  type ConfigurationStart,
+  runningConfig,
+  spentText,
+} from "../replica/configuration/configuration_start.ts";
 import { type Consents, keepOnlySpent, siftConsents, withConsents } from "./consent.ts";
 import { findStart, readStoredUnlessLost, type Starting, type StartProblem } from "./find_cluster.ts";
 import { lastCopyProblem } from "./last_copy.ts";

@@ -7,7 +7,7 @@ import { type ClusterConfig, placeText } from "../config/cluster.ts";
 import { isMissing } from "../host/disk_error.ts";
 import type { ProcessOptions } from "../host/process.ts";
 import { UnreadableError } from "../host/unreadable.ts";
-import { type ConfigurationStart, startOf } from "../replica/configuration/stored.ts";
+import { type ConfigurationStart, startOf } from "../replica/configuration/configuration_start.ts";
 import type { Known } from "../messages/configuration.ts";
 import type { Starting } from "./find_cluster.ts";
 import { LiveMembers } from "./live_members.ts";

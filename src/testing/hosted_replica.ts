@@ -14,7 +14,7 @@ import { readConfigFile } from "../config/file/config_file.ts";
 import { findStart } from "../start/find_cluster.ts";
 import { Host } from "../host/host.ts";
 import { HostLog } from "../host/log.ts";
-import { runningConfig } from "../replica/configuration/stored.ts";
+import { runningConfig } from "../replica/configuration/configuration_start.ts";
 import { siteAt } from "../start/site.ts";
 
 /**

@@ -20,11 +20,10 @@ import type { Request, WireKey } from "../../src/protocol/request.ts";
 import type { Listing } from "../../src/replica/configuration/lone_file.ts";
 import {
   type ConfigurationStart,
-  decodeStored,
   runningConfig,
   startOf,
-  type StoredConfiguration,
-} from "../../src/replica/configuration/stored.ts";
+} from "../../src/replica/configuration/configuration_start.ts";
+import { decodeStored, type StoredConfiguration } from "../../src/replica/configuration/stored.ts";
 import type { Envelope, Message } from "../../src/messages/envelope.ts";
 import type { Event, HostNews } from "../../src/replica/core/event.ts";
 import type { MemoryUse } from "../../src/replica/core/memory_guard.ts";

@@ -12,7 +12,7 @@ import { setAside as keepBackup } from "../../src/backup/files/replacement.ts";
 import { type ByteString, encodeText } from "../../src/base/bytes.ts";
 import { clean, type ClusterSetup, createDataDirectory } from "../../src/cli/local/data_directory.ts";
 import { isBackup } from "../../src/cli/verbs/backup/backup.ts";
-import { openInput, replacedBytes } from "../../src/cli/verbs/backup/job.ts";
+import { openInput, replacedBytes } from "../../src/cli/verbs/backup/job_files.ts";
 import { readConfigFile } from "../../src/config/file/config_file.ts";
 import { openLockedDisk } from "../../src/host/data_directory.ts";
 import { describeHalt } from "../../src/host/process.ts";

@@ -6,7 +6,7 @@ import { siteAt } from "../../src/start/site.ts";
 import { openView, VIEW_FILE } from "../../src/start/view.ts";
 import { parseView } from "../../src/start/view_start.ts";
 import { openLockedDisk } from "../../src/host/data_directory.ts";
-import { runningConfig, startOf } from "../../src/replica/configuration/stored.ts";
+import { runningConfig, startOf } from "../../src/replica/configuration/configuration_start.ts";
 import { openIdentity } from "../../src/storage/identity.ts";
 import { MANIFEST } from "../../src/storage/manifest.ts";
 

@@ -10,7 +10,10 @@ import { retryIfBusy } from "../../host/busy_file.ts";
 import { DenoDisk } from "../../host/deno_disk.ts";
 import { codeOf, isDiskFull, isWriteRefused, reasonOf, writeRefusedMend } from "../../host/disk_error.ts";
 import { diskRoom } from "../../host/machine_gauge.ts";
-import { type ConfigurationStart, startKeysProblem } from "../../replica/configuration/stored.ts";
+import {
+  type ConfigurationStart,
+  startKeysProblem,
+} from "../../replica/configuration/configuration_start.ts";
 import { mergeOf } from "../../replica/merge.ts";
 import { checkpointName, checkpointNumbers } from "../../storage/recovery/checkpoint.ts";
 import { CorruptionError } from "../../storage/corruption.ts";

@@ -11,7 +11,8 @@ import { isReadableSecret, modeText, reachableText, secretProblem } from "../../
 import { tellsAccountsApart } from "../../host/socket_owners.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { isGenerated } from "../../protocol/secret_text.ts";
-import { type ConfigurationStart, isUnjoined, runningConfig } from "../../replica/configuration/stored.ts";
+import { type ConfigurationStart, runningConfig } from "../../replica/configuration/configuration_start.ts";
+import { isUnjoined } from "../../replica/configuration/stored.ts";
 import { causeAndFix, FAIL_EXIT, failing, type Finding, type Topic } from "./finding.ts";
 
 /** What decides who can reach a replica that is about to start. */

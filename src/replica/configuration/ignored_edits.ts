@@ -3,7 +3,8 @@ import { type ClusterTable, configOf } from "../../config/agreed.ts";
 import { type Edit, editsText, placingEdits, unmetEdits, withEdits } from "../../config/edits.ts";
 import { problemsText } from "../../config/table.ts";
 import type { Log } from "../../ports.ts";
-import { type ConfigurationStart, localEdits, openEdits } from "./stored.ts";
+import { localEdits, openEdits } from "./baseline.ts";
+import type { ConfigurationStart } from "./configuration_start.ts";
 
 export class IgnoredEdits {
   readonly #log: Log;

@@ -7,7 +7,8 @@ import { editsText, placingEdits, withEdits } from "../../config/edits.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { ConfigurationReport } from "../../messages/heartbeat.ts";
 import type { Reports } from "./reports.ts";
-import { type ConfigurationStart, openEdits } from "./stored.ts";
+import { openEdits } from "./baseline.ts";
+import type { ConfigurationStart } from "./configuration_start.ts";
 
 /** The edits of a cluster file that are not agreed yet. */
 export interface PendingEdit {

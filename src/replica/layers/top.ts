@@ -5,9 +5,10 @@ import type { ClusterConfig } from "../../config/cluster.ts";
 import type { Status } from "../../protocol/status.ts";
 import type { Taking } from "../configuration/adoption.ts";
 import { Configuration } from "../configuration/configuration.ts";
-import type { ConfigurationStart } from "../configuration/stored.ts";
+import type { ConfigurationStart } from "../configuration/configuration_start.ts";
 import type { Traces } from "../core/traces.ts";
 import type { ReplicaOptions } from "../options.ts";
+import { PeerRequests } from "../peer_requests.ts";
 import { Requests } from "../requests.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import type { HistoryMemory } from "../watch/history.ts";
@@ -47,6 +48,7 @@ export class Top implements Layer {
   /** Undefined if the configuration never changes. */
   readonly configuration: Configuration | undefined;
   readonly requests: Requests;
+  readonly peerRequests: PeerRequests;
   readonly #services: Services;
   readonly #below: Below;
 
@@ -77,10 +79,11 @@ export class Top implements Layer {
       isReady,
       status,
     });
+    this.peerRequests = new PeerRequests(core, this.requests);
   }
 
   inOrder(): readonly Part[] {
-    return [this.watches, this.traces, this.configuration, this.requests].filter((part) =>
+    return [this.watches, this.traces, this.configuration, this.requests, this.peerRequests].filter((part) =>
       part !== undefined
     );
   }

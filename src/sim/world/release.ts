@@ -4,7 +4,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import { isAnswer } from "../../messages/envelope.ts";
 import { writesForLost } from "../../placement/lost_keys.ts";
 import { REPLICA_PROTOCOL_VERSION } from "../../protocol/protocol_version.ts";
-import { runningConfig, startOf } from "../../replica/configuration/stored.ts";
+import { runningConfig, startOf } from "../../replica/configuration/configuration_start.ts";
 import { keepConfiguration, readConfiguration } from "../../replica/configuration_file.ts";
 import { mergeOf } from "../../replica/merge.ts";
 import { leavesOf } from "../../replica/merkle/leaves.ts";

@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { attempt } from "../../../src/base/attempt.ts";
 import { ProcessInterrupt } from "../../../src/cli/text/interrupt.ts";
-import { inputChunks } from "../../../src/cli/verbs/backup/job.ts";
+import { inputChunks } from "../../../src/cli/verbs/backup/job_files.ts";
 import { unless, WHY_NOT_LINUX } from "../../harness/abilities.ts";
 import { clusterTest, runCommand } from "../../harness/processes.ts";
 

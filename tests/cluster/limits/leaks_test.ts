@@ -24,7 +24,7 @@ const SMALL_LIMITS: readonly SourceChange[] = [
   scaled("replica/strong/state/applied_state.ts", "HASHES_MAX", 2),
   scaled("replica/eventual/read_repair.ts", "KEYS_MAX", 4),
   scaled("replica/eventual/recent_writes.ts", "GENERATION_KEYS_MAX", 2),
-  scaled("replica/configuration/stored.ts", "PAST_MAX", 4),
+  scaled("replica/configuration/baseline.ts", "PAST_MAX", 4),
   scaled("placement/changes.ts", "PURGES_MAX", 2),
   scaled("client/library/own_writes.ts", "WEAK_KEYS_MIN", 2),
   scaled("membership/partitioner.ts", "HASH_CELLS", 512),

@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { FORMAT } from "../../../src/protocol/format.ts";
 import { FLOORS_KEY, groupKey } from "../../../src/placement/store_keys.ts";
-import { startKeysProblem, startProblem } from "../../../src/replica/configuration/stored.ts";
+import { startKeysProblem, startProblem } from "../../../src/replica/configuration/configuration_start.ts";
 import { known, LOST, MemberStage, STRONG, table, WENT_BACK } from "../../harness/member_stage.ts";
 import { configOf, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 

@@ -4,7 +4,8 @@ import { ok } from "../../../src/base/failure.ts";
 import type { ClusterTable } from "../../../src/config/agreed.ts";
 import { FORMAT } from "../../../src/protocol/format.ts";
 import { parseClusterConfig } from "../../../src/config/cluster.ts";
-import { openEdits, startOf } from "../../../src/replica/configuration/stored.ts";
+import { openEdits } from "../../../src/replica/configuration/baseline.ts";
+import { startOf } from "../../../src/replica/configuration/configuration_start.ts";
 import { configOf, ReplicaStage, type StageOptions } from "../../harness/replica_stage.ts";
 
 function table(options: StageOptions = {}): ClusterTable {

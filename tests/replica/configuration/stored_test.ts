@@ -1,18 +1,19 @@
-/** Tests of `src/replica/configuration/stored.ts`: what a start makes of an edited cluster file. @module */
+/** What a start makes of the stored configuration and an edited cluster file. @module */
 import { assert, assertEquals } from "@std/assert";
 import { encodeText } from "../../../src/base/bytes.ts";
 import type { ClusterTable } from "../../../src/config/agreed.ts";
 import { FORMAT } from "../../../src/protocol/format.ts";
 import { editsText, withEdits } from "../../../src/config/edits.ts";
+import { openEdits, withLearned } from "../../../src/replica/configuration/baseline.ts";
 import {
   type ConfigurationStart,
-  decodeStored,
-  encodeStored,
-  openEdits,
   runningConfig,
   startOf,
+} from "../../../src/replica/configuration/configuration_start.ts";
+import {
+  decodeStored,
+  encodeStored,
   type StoredConfiguration,
-  withLearned,
 } from "../../../src/replica/configuration/stored.ts";
 import { configOf } from "../../harness/replica_stage.ts";
 

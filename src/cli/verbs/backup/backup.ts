@@ -29,17 +29,8 @@ import { defineVerb, WORD } from "../../text/syntax.ts";
 import { formatTable } from "../../text/table.ts";
 import type { Action, Verb } from "../../text/verb.ts";
 import { bytesText } from "../../../view/machines.ts";
-import {
-  inputChunks,
-  type Job,
-  keysText,
-  openInput,
-  REPLACE_FILE_FLAG,
-  replacedBytes,
-  reportingErrors,
-  runJob,
-  writeOutput,
-} from "./job.ts";
+import { inputChunks, openInput, REPLACE_FILE_FLAG, replacedBytes, writeOutput } from "./job_files.ts";
+import { type Job, keysText, reportingErrors, runJob } from "./job.ts";
 import { saveKeyspaces, type Shortfall, shortfallError } from "./save_keyspaces.ts";
 import { savedAccess } from "./saved_tokens.ts";
 

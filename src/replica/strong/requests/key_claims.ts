@@ -91,6 +91,7 @@ export function keyUsesOf({ request, keyspace, key }: StrongAsked): KeyUse[] {
 /**
  * Whether the request renews leases: it only puts keys with a TTL, each on the condition that the key exists. The
  * library joins the renewals of a burst into one such transaction (`client/library/lease_writes.ts`).
+ * `lease_requests_test.ts` fails if the library sends another shape.
  */
 function isRenewal(request: Transaction): boolean {
   if (request.else.length > 0) return false;
