@@ -9,6 +9,7 @@ const require = createRequire(import.meta.url);
 
 /** A request before the first election gets no answer, so it is repeated soon. */
 const SETUP_TIMEOUT_MS = 300;
+const SETUP_MS_MAX = 30_000;
 
 /** Connects to the only server in `places`, or to the leader if there are several. */
 export async function openNats({ places }: LoadCommand): Promise<Library> {
@@ -16,6 +17,8 @@ export async function openNats({ places }: LoadCommand): Promise<Library> {
   const connection = await connect(places.filter((place) => place.port === port));
   const { Kvm } = require("@nats-io/kv");
   const bucket = await new Kvm(connection).open(KEYSPACE, { allow_direct: true });
+  // A new bucket reports its leader before each server can route a put to that leader.
+  await eventually(() => bucket.put("probe", ""), { withinMs: SETUP_MS_MAX, what: "NATS takes a put" });
   return {
     put: (key, value) => bucket.put(key, value),
     get: async (key) => (await bucket.get(key))?.string(),
@@ -37,7 +40,7 @@ export async function natsLeaderPort(places: LoadCommand["places"]): Promise<num
     const { leader, replicas } = (await bucket.status()).streamInfo.cluster;
     const followers = replicas.filter(({ current }: { current: boolean }) => current);
     return leader !== undefined && followers.length === 2 && Number(leader);
-  }, { withinMs: 30_000, what: "the bucket of NATS has a leader" }).finally(() => connection.close());
+  }, { withinMs: SETUP_MS_MAX, what: "the bucket of NATS has a leader" }).finally(() => connection.close());
 }
 
 function connect(places: LoadCommand["places"]): Promise<{ close(): Promise<void> }> {
