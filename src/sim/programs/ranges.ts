@@ -2,7 +2,7 @@
  * Programs that delete and count ranges in a strong keyspace, beside the other clients of the scenario.
  *
  * They work in rounds, which begin near faults. Each round fills a prefix of its own, and then all programs write, delete
- * and read its keys at once. After the faults, every round is read again, also from a watch that has followed them all.
+ * and read its keys at once. One more program only reads, always through the same replica. After the faults, every round is read again, also from a watch that has followed them all.
  * @module
  */
 import type { Random } from "../../base/random.ts";
@@ -23,6 +23,7 @@ import { coversOf, prefixOf, RangeLog, ROOT } from "./range_log.ts";
 const PROGRAM_COUNT = 3;
 const ROUNDS_NEAR_FAULTS = 4;
 const OTHER_ROUNDS = 2;
+const PAIR_COUNT = 2;
 
 /** The keys that the programs contend for, within the prefix of a round. */
 const NAMES = ["a/1", "a/2", "b", "b/1", "b/2", "c/1"];
@@ -54,6 +55,7 @@ export class RangePrograms {
   readonly #random: Random;
   readonly #log: RangeLog;
   readonly #programs: Program[] = [];
+  #reader: Program | undefined;
   readonly #prefixes: string[] = [];
   readonly #findings: Finding[] = [];
   #valueCount = 0;
@@ -96,6 +98,7 @@ export class RangePrograms {
   close(): void {
     this.#options.world.queue.needsSettling = true;
     for (const { kv } of this.#programs) kv.close();
+    this.#reader?.kv.close();
   }
 
   judge(): Pick<RunResult, "findings" | "overBudgetCount"> {
@@ -117,23 +120,34 @@ export class RangePrograms {
   }
 
   async #connect(): Promise<void> {
-    const { world, keyspace, config } = this.#options;
+    const { members } = this.#options.config();
     for (let number = 0; number < PROGRAM_COUNT; number++) {
-      const name = `ranges${number}`;
-      const link = new SimSockets({
-        ...this.#options,
-        random: world.draw(`link of ${name}`),
-        pausedMs: () => 0,
-        receive: (action) => application.receive(action),
-      });
-      const observer = this.#log.observerOf(number);
-      const application: Application = new Application(world, { name, link, observer, onBusy(): void {} });
-      this.#programs.push({
-        number,
-        application,
-        kv: await application.connect(config().members, { keyspace, lazy: true }),
-      });
+      this.#programs.push(await this.#newProgram(number, members, { discover: true }));
     }
+    // The other programs turn to the leader, so their reads would never meet a follower that lags.
+    this.#reader = await this.#newProgram(PROGRAM_COUNT, [this.#random.pick(members)], { discover: false });
+  }
+
+  async #newProgram(
+    number: number,
+    members: ClusterConfig["members"],
+    { discover }: { readonly discover: boolean },
+  ): Promise<Program> {
+    const { world, keyspace } = this.#options;
+    const name = `ranges${number}`;
+    const link = new SimSockets({
+      ...this.#options,
+      random: world.draw(`link of ${name}`),
+      pausedMs: () => 0,
+      receive: (action) => application.receive(action),
+    });
+    const observer = this.#log.observerOf(number);
+    const application: Application = new Application(world, { name, link, observer, onBusy(): void {} });
+    return {
+      number,
+      application,
+      kv: await application.connect(members, { keyspace, discover, lazy: true }),
+    };
   }
 
   async #runRound(): Promise<void> {
@@ -144,6 +158,7 @@ export class RangePrograms {
     this.#fill(filler, prefix);
     await pause(filler.application, FILL_MS);
     for (const program of this.#programs) this.#spawn(this.#contend(program, prefix));
+    this.#spawn(this.#readPairs(this.#reader!, prefix));
     if (this.#random.chance(300)) await this.#deleteLock(`round ${round}`);
   }
 
@@ -165,6 +180,15 @@ export class RangePrograms {
       await pause(program.application, random.pick([0, 0, 1, 5, 30, 200]));
       const call = this.#spawn(this.#call(program, prefix));
       if (random.chance(800)) await call;
+    }
+  }
+
+  /** Gets two keys at once, a few times. Such gets share a request. */
+  async #readPairs({ application, kv }: Program, prefix: string): Promise<void> {
+    for (let left = PAIR_COUNT; left > 0; left--) {
+      await pause(application, this.#random.pick([5, 30, 100]));
+      const names = this.#random.shuffle(NAMES).slice(0, 2);
+      await Promise.all(names.map((name) => this.#spawn(kv.get(prefix + name, { level: "LINEARIZABLE" }))));
     }
   }
 
