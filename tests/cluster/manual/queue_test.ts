@@ -30,10 +30,12 @@ await work(kv, async (data) => {
   return [{ op: "increment", key: "done/" + data, by: 1 }];
 });`;
 
-const PYTHON_WORKER = `import sys, time
+const PYTHON_WORKER = `import json, sys, time
 from quartet import Client
 from job_queue import job, work
 kv = Client(sys.argv[1:], keyspace="ledger")
+half_emoji = "é" + chr(0xD83D)
+assert json.loads(job(half_emoji)["value"].encode().decode())["data"] == half_emoji
 def handle(data):
     kv.increment("runs/bad" if data == "bad" else "runs/python")
     if data == "bad":

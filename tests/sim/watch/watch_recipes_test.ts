@@ -2,6 +2,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { Readable } from "node:stream";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
+import type { Lock } from "../../../src/client/library/exports.ts";
 import { manualPage } from "../../../src/manual/manual.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 
@@ -91,4 +92,25 @@ Deno.test("The manual's leaders take turns, outlast an outage, and shut down wit
   assertEquals([leading.size, leading.has(first!), termCount], [1, false, 3]);
   for (const { stop } of instances) stop.abort();
   await Promise.all(instances.map(({ ended }) => ended));
+});
+
+Deno.test("The manual's leader runs again after an outage has failed its write, but not after its own error", async () => {
+  await using cluster = await SimCluster.start({
+    replicas: 3,
+    keyspace: { main: { keys: "text", mode: "strong" } },
+  });
+  const kv = await cluster.connect();
+  let termCount = 0;
+  const work = async (signal: AbortSignal, { condition }: Lock): Promise<void> => {
+    if (++termCount === 2) throw new Error("its own");
+    while (!signal.aborted) {
+      await kv.transaction({ if: [condition], then: [{ op: "increment", key: "beats", by: 1 }] });
+      await cluster.advance(200);
+    }
+  };
+  const leading = recipe("lead", kv, "recipes")("scheduler", work, new AbortController().signal);
+  const ended = assertRejects(() => leading, Error, "its own");
+  await cluster.advance(1000);
+  cluster.fault({ kind: "pause", replicas: ["r2", "r3"], forMs: 15_000 });
+  await ended;
 });
