@@ -7,9 +7,16 @@ import { BUG_NAMES } from "./planted/bugs.ts";
 import { print, printError } from "./print.ts";
 import { runOperators, runPlanted, runScores, runSoak } from "./report/children.ts";
 import { guardsOf, parseHazards } from "./report/hazard.ts";
+import { runStage, type Stage } from "./report/kept_stages.ts";
 import { parseReportOptions, reportHelp, type ReportOptions } from "./report/options.ts";
 import { renderReport } from "./report/page.ts";
-import { operatorProblemsOf, problemsOf, type ReportData, soakProblemsOf } from "./report/report_data.ts";
+import {
+  type Ended,
+  operatorProblemsOf,
+  problemsOf,
+  type ReportData,
+  soakProblemsOf,
+} from "./report/report_data.ts";
 import { lookAround } from "./report/surroundings.ts";
 import { testKindOf } from "./report/test_kind.ts";
 import { ROOT } from "./repository.ts";
@@ -24,6 +31,10 @@ function stopIfFailed(lines: readonly string[]): void {
   if (lines.length > 0) throw new SeedsFailedError(lines.join("\n"));
 }
 
+function exitedWell<T>({ exitCode }: Ended<T>): boolean {
+  return exitCode === 0;
+}
+
 /**
  * Runs the selected stages of the report, and prints a progress line before each stage. Throws `SeedsFailedError`.
  */
@@ -31,23 +42,43 @@ async function collect({ seeds, isPlanted, filter, shipped, output }: ReportOpti
   // Reads the commit first. Why: the report must name the commit that was checked out when the tests began.
   const surroundings = lookAround(output);
   const stepCount = isPlanted ? 4 : 3;
+  const stage = <T>(each: Stage<T>): Promise<T> => runStage(join(ROOT, "dist/report"), surroundings, each);
   // Each commit has new seeds, so these are the most likely to fail, and come first. The operator's are the quickest.
   print(`report 1/${stepCount}  ${seeds} simulated clusters`);
-  const operators = await runOperators(Math.ceil(seeds / 10));
+  const operators = await stage({
+    name: "operator",
+    inputs: [seeds],
+    run: () => runOperators(Math.ceil(seeds / 10)),
+    hasPassed: exitedWell,
+  });
   stopIfFailed(operatorProblemsOf(operators.value));
-  const soak = await runSoak(seeds);
+  const soak = await stage({
+    name: "seeds",
+    inputs: [seeds],
+    run: () => runSoak(seeds),
+    hasPassed: exitedWell,
+  });
   const failedSeeds = soak.value.failed.map(({ seed, wrong }) => `seed ${seed}: ${wrong}`);
   stopIfFailed([...soakProblemsOf(soak), ...failedSeeds]);
   print(`report 2/${stepCount}  tests`);
-  const beganMs = performance.now();
   Deno.env.set("QUARTET_FULL", "1");
   const texts = readTestFiles();
-  const results = await runTests(pickTests(filter === undefined ? [] : [filter], texts), { shipped });
-  const testSeconds = (performance.now() - beganMs) / 1000;
+  const { results, testSeconds } = await stage({
+    name: "tests",
+    inputs: [filter, shipped !== undefined],
+    run: async () => {
+      const beganMs = performance.now();
+      const results = await runTests(pickTests(filter === undefined ? [] : [filter], texts), { shipped });
+      return { results, testSeconds: (performance.now() - beganMs) / 1000 };
+    },
+    hasPassed: ({ results }) => results.every(({ outcome }) => outcome !== "failed"),
+  });
   print(`report 3/${stepCount}  scores of a strong keyspace`);
   const scores = await runScores();
   if (isPlanted) print(`report 4/${stepCount}  planted bugs`);
-  const planted = isPlanted ? await runPlanted() : undefined;
+  const planted = isPlanted
+    ? await stage({ name: "planted", inputs: [], run: runPlanted, hasPassed: exitedWell })
+    : undefined;
   return {
     surroundings,
     filter,

@@ -5,6 +5,7 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { join } from "@std/path";
 import { guardsOf, parseHazards } from "../../scripts/report/hazard.ts";
+import { runStage } from "../../scripts/report/kept_stages.ts";
 import { parseReportOptions } from "../../scripts/report/options.ts";
 import { renderReport } from "../../scripts/report/page.ts";
 import { bugsFoundBy, omissionsOf, problemsOf } from "../../scripts/report/report_data.ts";
@@ -118,4 +119,23 @@ Deno.test("Wrong flags of the report task are refused with the allowed values", 
   );
   assertThrows(() => parseReportOptions(["--planted", "--no-planted"]), UsageError, "use only one of them");
   assertThrows(() => parseReportOptions(["all"]), UsageError, "only flags");
+});
+
+Deno.test("A stage runs again unless it has passed on the same clean commit, with the same inputs", async () => {
+  const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
+  try {
+    let runCount = 0;
+    const run = (commit: string, { seeds = 1, passes = true, madeAt = "" } = {}): Promise<number> =>
+      runStage(
+        directory,
+        { ...WELL.surroundings, commit, madeAt },
+        { name: "seeds", inputs: [seeds], run: () => Promise.resolve(++runCount), hasPassed: () => passes },
+      );
+    assertEquals([await run("a1", { passes: false }), await run("a1")], [1, 2]);
+    assertEquals(await run("a1", { madeAt: "later" }), 2);
+    assertEquals([await run("a1", { seeds: 2 }), await run("b2", { seeds: 2 })], [3, 4]);
+    assertEquals([await run("b2+"), await run("b2+")], [5, 6]);
+  } finally {
+    await Deno.remove(directory, { recursive: true });
+  }
 });
