@@ -46,22 +46,27 @@ async function makePage(): Promise<Page> {
   };
 }
 
+/** Bundles a module with the browser's replacements for Node's modules. Throws `CompileError`. */
+export async function bundleForBrowser(entry: string, output: string): Promise<void> {
+  const flags = [
+    // The page has only our own licence, so it must contain no package.
+    "--no-npm",
+    "--no-config",
+    "--import-map",
+    "imports.json",
+    "--platform",
+    "browser",
+    "--format",
+    "iife",
+    "--minify",
+  ];
+  await runBundler([...flags, "--output", output, entry], join(ROOT, "src/playground/browser"));
+}
+
 async function bundled(): Promise<string> {
   const output = await Deno.makeTempFile({ prefix: "quartet-", suffix: ".js" });
   try {
-    const flags = [
-      // The page has only our own licence, so it must contain no package.
-      "--no-npm",
-      "--no-config",
-      "--import-map",
-      "imports.json",
-      "--platform",
-      "browser",
-      "--format",
-      "iife",
-      "--minify",
-    ];
-    await runBundler([...flags, "--output", output, "start.js"], join(ROOT, "src/playground/browser"));
+    await bundleForBrowser("start.js", output);
     return await Deno.readTextFile(output);
   } finally {
     await Deno.remove(output);

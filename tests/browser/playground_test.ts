@@ -340,7 +340,10 @@ playgroundTest("Each hint solves its challenge, also with a reload after each st
         await page.locator(`.replica.well:not([data-pick=${leaders.get("old")}])`, { hasText: "leader" }).waitFor();
       } else if (step === "ok") {
         const outcome = page.locator(".requests li:first-child button > :last-child", { hasNotText: /waiting|Play/ });
-        while (/failed|may have/.test(await outcome.innerText())) await click(page, steps[index - 1]!);
+        for (let count = 0; /failed|may have/.test(await outcome.innerText()); count++) {
+          assert(count < 100, `${name}: ${steps[index - 1]} keeps failing`);
+          await click(page, steps[index - 1]!);
+        }
       } else await click(page, step, leaders);
       await page.reload();
       await settled(page);

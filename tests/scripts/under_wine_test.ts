@@ -10,7 +10,7 @@ const STAND_INS = {
   deno: "",
   wineserver: "",
   wine: 'echo "wine $*"',
-  git: '[ "$1" != clone ] || mkdir -p "${@: -1}"',
+  git: '[ "$1" != clone ] || mkdir -p "${@: -1}/scripts/package/types"',
 };
 const OTHER_ACCOUNT = 1001;
 
@@ -23,10 +23,10 @@ Deno.test({
     const directory = await Deno.makeTempDir();
     try {
       const home = join(directory, "home");
-      for (const path of ["home/scripts/package", "home/.ci", "bin", "wine/prefix/drive_c/deno"]) {
+      for (const path of ["home/scripts", "home/.ci", "bin", "wine/prefix/drive_c/deno"]) {
         await Deno.mkdir(join(directory, path), { recursive: true });
       }
-      for (const path of ["scripts/under_wine", ".ci/deno_version", "scripts/package/find_deno.ts"]) {
+      for (const path of ["scripts/under_wine", ".ci/deno_version", "package.json"]) {
         await Deno.copyFile(join(ROOT, path), join(home, path));
       }
       for (const [name, text] of Object.entries(STAND_INS)) {

@@ -5,9 +5,9 @@ const encoder = new TextEncoder();
 export const Buffer = {
   byteLength: (text: string): number => encoder.encode(text).length,
   prototype: {
-    latin1Slice(this: Uint8Array): string {
+    latin1Slice(this: Uint8Array, begin: number, end: number): string {
       let text = "";
-      for (let at = 0; at < this.length; at++) text += String.fromCharCode(this[at]!);
+      for (let at = begin; at < end; at++) text += String.fromCharCode(this[at]!);
       return text;
     },
   },
