@@ -25,7 +25,7 @@ const CLICKS: Readonly<Record<string, readonly [string, string]>> = {
   ],
   lose: ["Isolate, ONE, Put, +3 s, Kill, +3 s, Start", "Wipe disk"],
   siblings: ["Put, +3 s, r2, Get, +3 s, Put, +3 s, Get", "r3, Put, +3 s, Get"],
-  hint: ["r3, Kill, r1, Put", "r3, Start"],
+  hint: ["r3, Kill, r1, Put", "r3, Start, +3 s"],
   read: ["r3, Kill, r1, Put, +3 s, Get, +3 s, Heal all, +3 s", "ALL, Get"],
   merkle: ["Put, +3 s, r3, Kill, r1, Put", "Heal all, +3 s"],
   deposed: [
@@ -246,7 +246,7 @@ async function stayInSandbox(page: Page): Promise<void> {
   await page.goto("http://localhost/playground");
   await click(
     page,
-    "Challenge 5, Back, r3, Kill, r1, Put, +3 s, r3, Start, +3 s, Read the manual, Close, Get",
+    "Challenge 5, Back, r3, Kill, r1, Put, +3 s, r3, Start, +3 s, +3 s, Read the manual, Close, Get",
   );
   await page.waitForURL(/solved=/);
   for (
