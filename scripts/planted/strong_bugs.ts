@@ -243,11 +243,14 @@ export const STRONG_BUGS = {
   },
   /** The log delivers these changes again, so a watch gets them twice. */
   saved_changes_beyond_state: {
-    changes: [{ file: "replica/watch/history.ts", find: "if (revision > stored) break;", put: "" }],
+    changes: [
+      { file: "replica/watch/history.ts", find: "if (revision > stored) break;", put: "" },
+      { file: "replica/watch/history.ts", find: "assert(revision >= this.#revision,", put: "assert(true," },
+    ],
     draw: { restarts: true },
     judge: "watches",
-    test: "tests/sim/watch/restart_test.ts",
-    testName: "After clean stops",
+    test: "tests/replica/watch/saved_history_test.ts",
+    testName: "up to its stored index",
   },
   /** A watch reports writes that a forced recovery has given up. */
   saved_changes_of_other_generation: {

@@ -8,7 +8,7 @@ async function start(sent: Message[] = [], { leader_lease } = { leader_lease: tr
   const cluster = await SimCluster.start({
     replicas: 3,
     keyspace: { main: { mode: "strong", keys: "text", leader_lease } },
-    settings: { segment_bytes: 65_536, value_bytes_max: 8000 },
+    settings: { store_memory_bytes: 65_536, value_bytes_max: 8000 },
     meter: { onSent: (message) => void sent.push(message), onCommitted: () => {} },
   });
   await cluster.put("k", "v");
