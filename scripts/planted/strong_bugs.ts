@@ -248,7 +248,6 @@ export const STRONG_BUGS = {
       { file: "replica/watch/history.ts", find: "assert(revision >= this.#revision,", put: "assert(true," },
     ],
     draw: { restarts: true },
-    judge: "watches",
     test: "tests/replica/watch/saved_history_test.ts",
     testName: "up to its stored index",
   },
