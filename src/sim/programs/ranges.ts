@@ -2,7 +2,8 @@
  * Programs that delete and count ranges in a strong keyspace, beside the other clients of the scenario.
  *
  * They work in rounds, which begin near faults. Each round fills a prefix of its own, and then all programs write, delete
- * and read its keys at once. One more program only reads, always through the same replica. After the faults, every round is read again, also from a watch that has followed them all.
+ * and read its keys at once. One more program only reads, always through the same replica. After the faults, every
+ * round is read again, also from a watch that has followed them all.
  * @module
  */
 import type { Random } from "../../base/random.ts";
