@@ -7,6 +7,9 @@ const OLD_FORMAT_PER_MILLE = 300;
 /** The chance that a cluster with the old format gets the new one during the run. */
 const UPGRADE_PER_MILLE = 600;
 
+/** The slowest sync for which the manual promises speed. */
+const PROMPT_SYNC_MS = 50;
+
 export function withFormat(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "format");
   if (!random.chance(OLD_FORMAT_PER_MILLE)) return scenario;
@@ -16,9 +19,12 @@ export function withFormat(scenario: Scenario): Scenario {
 
 /** Makes the cluster begin with the old format, and raises it from `upgradeMs` on, if the scenario allows that. */
 export function withOldFormat(scenario: Scenario, upgradeMs: number | undefined): Scenario {
-  const { cluster: { upgradeMs: _, ...cluster }, faults } = scenario;
+  const { cluster: { upgradeMs: _, ...cluster }, faults, phases } = scenario;
   // The judges do not follow a change beside edited files, or one that a cluster without a file may force.
   const mayChange = !cluster.withoutFile && !faults.some(({ kind }) => kind === "reconfigure");
-  const isRaised = mayChange && upgradeMs !== undefined;
+  // Strong writes pause while the followers store the format, but no call may fail in a healthy cluster.
+  const wouldTimeOut = phases.healthy &&
+    faults.some(({ kind, lastMs }) => kind === "slow_disk" && lastMs > PROMPT_SYNC_MS);
+  const isRaised = mayChange && !wouldTimeOut && upgradeMs !== undefined;
   return { ...scenario, cluster: { ...cluster, oldFormat: true, ...(isRaised && { upgradeMs }) } };
 }
