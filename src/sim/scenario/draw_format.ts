@@ -22,7 +22,8 @@ export function withOldFormat(scenario: Scenario, upgradeMs: number | undefined)
   const { cluster: { upgradeMs: _, ...cluster }, faults, phases } = scenario;
   // The judges do not follow a change beside edited files, or one that a cluster without a file may force.
   const mayChange = !cluster.withoutFile && !faults.some(({ kind }) => kind === "reconfigure");
-  // Strong writes pause while the followers store the format, but no call may fail in a healthy cluster.
+  // Leave out the upgrade of a healthy cluster with very slow disks. No call may fail in a healthy cluster, but strong
+  // writes pause while the followers store the format.
   const wouldTimeOut = phases.healthy &&
     faults.some(({ kind, lastMs }) => kind === "slow_disk" && lastMs > PROMPT_SYNC_MS);
   const isRaised = mayChange && !wouldTimeOut && upgradeMs !== undefined;
