@@ -7,7 +7,7 @@ import { BUG_NAMES } from "./planted/bugs.ts";
 import { print, printError } from "./print.ts";
 import { runOperators, runPlanted, runScores, runSoak } from "./report/children.ts";
 import { guardsOf, parseHazards } from "./report/hazard.ts";
-import { runStage, type Stage } from "./report/kept_stages.ts";
+import { KeptStages } from "./report/kept_stages.ts";
 import { parseReportOptions, reportHelp, type ReportOptions } from "./report/options.ts";
 import { renderReport } from "./report/page.ts";
 import {
@@ -40,19 +40,18 @@ function exitedWell<T>({ exitCode }: Ended<T>): boolean {
  */
 async function collect({ seeds, isPlanted, filter, shipped, output }: ReportOptions): Promise<ReportData> {
   // Reads the commit first. Why: the report must name the commit that was checked out when the tests began.
-  const surroundings = lookAround(output);
+  const stages = new KeptStages(join(ROOT, "dist/report"), lookAround(output));
   const stepCount = isPlanted ? 4 : 3;
-  const stage = <T>(each: Stage<T>): Promise<T> => runStage(join(ROOT, "dist/report"), surroundings, each);
   // Each commit has new seeds, so these are the most likely to fail, and come first. The operator's are the quickest.
   print(`report 1/${stepCount}  ${seeds} simulated clusters`);
-  const operators = await stage({
+  const operators = await stages.run({
     name: "operator",
     inputs: [seeds],
     run: () => runOperators(Math.ceil(seeds / 10)),
     hasPassed: exitedWell,
   });
   stopIfFailed(operatorProblemsOf(operators.value));
-  const soak = await stage({
+  const soak = await stages.run({
     name: "seeds",
     inputs: [seeds],
     run: () => runSoak(seeds),
@@ -63,24 +62,21 @@ async function collect({ seeds, isPlanted, filter, shipped, output }: ReportOpti
   print(`report 2/${stepCount}  tests`);
   Deno.env.set("QUARTET_FULL", "1");
   const texts = readTestFiles();
-  const { results, testSeconds } = await stage({
+  const selection = pickTests(filter === undefined ? [] : [filter], texts);
+  const { results, seconds: testSeconds } = await stages.runTests({
     name: "tests",
     inputs: [filter, shipped !== undefined],
-    run: async () => {
-      const beganMs = performance.now();
-      const results = await runTests(pickTests(filter === undefined ? [] : [filter], texts), { shipped });
-      return { results, testSeconds: (performance.now() - beganMs) / 1000 };
-    },
-    hasPassed: ({ results }) => results.every(({ outcome }) => outcome !== "failed"),
+    paths: selection.paths,
+    run: (paths, onBatch) => runTests({ ...selection, paths }, { shipped, onBatch }),
   });
   print(`report 3/${stepCount}  scores of a strong keyspace`);
   const scores = await runScores();
   if (isPlanted) print(`report 4/${stepCount}  planted bugs`);
   const planted = isPlanted
-    ? await stage({ name: "planted", inputs: [], run: runPlanted, hasPassed: exitedWell })
+    ? await stages.run({ name: "planted", inputs: [], run: runPlanted, hasPassed: exitedWell })
     : undefined;
   return {
-    surroundings,
+    surroundings: stages.surroundings,
     filter,
     tests: results.map((result) => ({
       ...result,

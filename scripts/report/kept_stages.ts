@@ -1,35 +1,108 @@
-/** Keeps the results of the stages that have passed, so that a report that was cut short can go on. @module */
+/** Keeps the results that have passed, so that a report that was cut short can go on. @module */
 import { join } from "@std/path";
 import { attempt } from "../../src/base/attempt.ts";
 import { print } from "../print.ts";
+import { byFile, type TestResult } from "../test/results.ts";
+import { plural } from "./plural.ts";
 import type { Surroundings } from "./surroundings.ts";
 
-export interface Stage<T> {
+interface Named {
   readonly name: string;
   /** The options on which the result depends. */
   readonly inputs: readonly unknown[];
+}
+
+interface Stage<T> extends Named {
   run(): Promise<T>;
   hasPassed(result: T): boolean;
 }
 
-/** Runs a stage, unless `directory` has its result from the same commit, versions and kind of machine. */
-export async function runStage<T>(
-  directory: string,
-  surroundings: Surroundings,
-  stage: Stage<T>,
-): Promise<T> {
-  // Any other name, such as one that ends in `+`, does not identify the code.
-  if (!/^[\da-f]+$/.test(surroundings.commit)) return await stage.run();
-  const path = join(directory, `${stage.name}.json`);
-  const setup = JSON.stringify([{ ...surroundings, madeAt: undefined }, stage.inputs]);
-  const kept = attempt(() => JSON.parse(Deno.readTextFileSync(path)) as { setup: string; result: T });
-  if (kept?.setup === setup) {
-    print(`${stage.name}: passed before; to run this stage again, delete ${path}`);
+interface TestStage extends Named {
+  readonly paths: readonly string[];
+  /** Runs these files, and calls `onBatch` with the results of each process. */
+  run(paths: readonly string[], onBatch: (results: readonly TestResult[]) => void): Promise<TestResult[]>;
+}
+
+export interface TimedResults {
+  readonly results: readonly TestResult[];
+  readonly seconds: number;
+}
+
+/** The content of a stage's file. */
+interface Kept<T> {
+  readonly setup: string;
+  readonly systems: readonly string[];
+  readonly result: T;
+}
+
+/** A directory with a file for each stage. A file counts only for the same commit, Deno and inputs. */
+export class KeptStages {
+  readonly #directory: string;
+  readonly #here: Surroundings;
+  readonly #systems: Set<string>;
+
+  constructor(directory: string, here: Surroundings) {
+    this.#directory = directory;
+    this.#here = here;
+    this.#systems = new Set(here.systems);
+  }
+
+  /** Those of this run, with the systems of the earlier runs whose results it has used. */
+  get surroundings(): Surroundings {
+    return { ...this.#here, systems: [...this.#systems] };
+  }
+
+  /** Runs a stage, unless it has passed before. */
+  async run<T>(stage: Stage<T>): Promise<T> {
+    const earlier = this.#read<T>(stage);
+    if (earlier !== undefined) {
+      print(`${stage.name}: passed before; to run this stage again, delete ${this.#pathOf(stage)}`);
+      return earlier;
+    }
+    const result = await stage.run();
+    if (stage.hasPassed(result)) this.#write(stage, result);
+    return result;
+  }
+
+  /** Runs the test files that have not passed before. Returns the results and the time of all runs together. */
+  async runTests(stage: TestStage): Promise<TimedResults> {
+    const earlier = this.#read<TimedResults>(stage) ?? { results: [], seconds: 0 };
+    const done = new Set(earlier.results.map(({ file }) => file));
+    if (done.size > 0) {
+      const files = plural(done.size, "file");
+      print(`${stage.name}: ${files} passed before; to run all again, delete ${this.#pathOf(stage)}`);
+    }
+    const beganMs = performance.now();
+    const seconds = (): number => earlier.seconds + (performance.now() - beganMs) / 1000;
+    const passed = [...earlier.results];
+    const results = await stage.run(stage.paths.filter((path) => !done.has(path)), (batch) => {
+      // Keep nothing of a process with a failure, which may have ended it in the middle of any file.
+      if (batch.every(({ outcome }) => outcome !== "failed")) passed.push(...batch);
+      this.#write(stage, { results: passed, seconds: seconds() });
+    });
+    return { results: [...earlier.results, ...results].sort(byFile), seconds: seconds() };
+  }
+
+  #read<T>(stage: Named): T | undefined {
+    const kept = attempt(() => JSON.parse(Deno.readTextFileSync(this.#pathOf(stage))) as Kept<T>);
+    if (kept?.setup !== this.#setupOf(stage)) return undefined;
+    for (const system of kept.systems) this.#systems.add(system);
     return kept.result;
   }
-  const result = await stage.run();
-  if (!stage.hasPassed(result)) return result;
-  await Deno.mkdir(directory, { recursive: true });
-  await Deno.writeTextFile(path, JSON.stringify({ setup, result }));
-  return result;
+
+  #write<T>(stage: Named, result: T): void {
+    // Any other name, such as one that ends in `+`, does not identify the code.
+    if (!/^[\da-f]+$/.test(this.#here.commit)) return;
+    const kept: Kept<T> = { setup: this.#setupOf(stage), systems: [...this.#systems], result };
+    Deno.mkdirSync(this.#directory, { recursive: true });
+    Deno.writeTextFileSync(this.#pathOf(stage), JSON.stringify(kept));
+  }
+
+  #pathOf({ name }: Named): string {
+    return join(this.#directory, `${name}.json`);
+  }
+
+  #setupOf({ inputs }: Named): string {
+    return JSON.stringify([this.#here.commit, this.#here.deno, inputs]);
+  }
 }

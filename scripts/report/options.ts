@@ -58,7 +58,8 @@ ${flagLines(FLAGS).join("\n")}
 Takes several hours on two cores. The page names the commit, so commit first. Exits with 1 if anything failed.
 The operator's runs come first, and then the other simulated ones. If either fail, the task stops, prints the failed seeds,
 and leaves the old page alone. After any other failure, the first lines of the new page name it.
-The stages that have passed are kept in dist/report, so a second run on the same commit and kind of machine goes on after them.
+The stages and test files that have passed are kept in dist/report, so a second run on the same commit goes on after them.
+With a copy of that folder, another machine can go on, and the page names both.
 
   deno task report
   deno task report --seeds 20000

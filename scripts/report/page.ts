@@ -78,7 +78,7 @@ function verdictLines(data: ReportData): string[] {
 }
 
 function surroundingLines({ surroundings }: ReportData): string[] {
-  const { madeAt, commit, quartet, deno, v8, typescript, system, cpuCount, cpu } = surroundings;
+  const { madeAt, commit, quartet, deno, v8, typescript, systems } = surroundings;
   return [
     "Written by `deno task report` for the commit below. `+` means that files differed from the commit.",
     "",
@@ -88,7 +88,7 @@ function surroundingLines({ surroundings }: ReportData): string[] {
         ["commit", `\`${commit}\``],
         ["made", madeAt],
         ["versions", `quartet ${quartet}, Deno ${deno}, V8 ${v8}, TypeScript ${typescript}`],
-        ["system", `${system}, ${cpuCount} × ${cpu}`],
+        ["system", systems.join("; ")],
       ],
     ),
   ];

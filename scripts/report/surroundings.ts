@@ -13,20 +13,20 @@ export interface Surroundings {
   readonly deno: string;
   readonly v8: string;
   readonly typescript: string;
-  readonly system: string;
-  readonly cpuCount: number;
-  readonly cpu: string;
+  /** Each kind of machine that has run a part, such as `linux 6.1 x86_64, 2 × AMD EPYC`. */
+  readonly systems: readonly string[];
 }
 
 /** Collects the information at the top of a report. `output` is the path of the report file. */
 export function lookAround(output: string): Surroundings {
+  const { os, arch } = Deno.build;
   return {
     madeAt: `${new Date().toISOString().slice(0, 16).replace("T", " ")} UTC`,
     commit: commitName([output]),
     quartet: QUARTET_VERSION,
     ...Deno.version,
-    system: `${Deno.build.os} ${Deno.osRelease()} ${Deno.build.arch}`,
-    cpuCount: navigator.hardwareConcurrency,
-    cpu: cpus()[0]?.model || Deno.build.arch,
+    systems: [
+      `${os} ${Deno.osRelease()} ${arch}, ${navigator.hardwareConcurrency} × ${cpus()[0]?.model || arch}`,
+    ],
   };
 }

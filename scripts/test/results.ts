@@ -67,3 +67,8 @@ function unescape(text: string): string {
     return String.fromCodePoint(decimal !== undefined ? Number(decimal) : parseInt(hex, 16));
   });
 }
+
+/** Orders results by the paths of their files. */
+export function byFile(a: TestResult, b: TestResult): number {
+  return a.file < b.file ? -1 : a.file > b.file ? 1 : 0;
+}

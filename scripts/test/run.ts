@@ -5,7 +5,7 @@ import { ROOT } from "../repository.ts";
 import { type Batch, type OnTest, runBatch } from "./batch.ts";
 import { describeFailures } from "./output.ts";
 import { JOB_COUNT, runPool } from "./pool.ts";
-import type { TestResult } from "./results.ts";
+import { byFile, type TestResult } from "./results.ts";
 import {
   GATE_FOLDERS,
   LONG_FOLDERS,
@@ -20,6 +20,8 @@ export interface RunOptions {
   /** More flags for `deno test`. */
   readonly flags?: readonly string[];
   readonly isVerbose?: boolean;
+  /** Called with the results of each process that has ended. */
+  readonly onBatch?: (results: readonly TestResult[]) => void;
 }
 
 /** Thrown after Ctrl-C or SIGTERM. */
@@ -59,11 +61,12 @@ export async function runTests(
       running.delete(batch);
       if (interrupt.signal.aborted) return;
       results.push(...ended.results);
+      options.onBatch?.(ended.results);
       for (const text of describeFailures(ended)) print(`\n${text}\n`);
     }),
   );
   interrupt.signal.throwIfAborted();
-  return results.sort((a, b) => a.file < b.file ? -1 : a.file > b.file ? 1 : 0);
+  return results.sort(byFile);
 }
 
 /**

@@ -10,9 +10,7 @@ export const WELL: ReportData = {
     deno: "2.8.3",
     v8: "14.9",
     typescript: "6.0",
-    system: "linux 6.1 x86_64",
-    cpuCount: 2,
-    cpu: "Some CPU",
+    systems: ["linux 6.1 x86_64, 2 × Some CPU"],
   },
   filter: undefined,
   tests: [

@@ -2,10 +2,10 @@
  * Tests of `scripts/report.ts` and `scripts/report/`: the page has all results, and failures first.
  * @module
  */
-import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { join } from "@std/path";
 import { guardsOf, parseHazards } from "../../scripts/report/hazard.ts";
-import { runStage } from "../../scripts/report/kept_stages.ts";
+import { KeptStages, type TimedResults } from "../../scripts/report/kept_stages.ts";
 import { parseReportOptions } from "../../scripts/report/options.ts";
 import { renderReport } from "../../scripts/report/page.ts";
 import { bugsFoundBy, omissionsOf, problemsOf } from "../../scripts/report/report_data.ts";
@@ -126,15 +126,58 @@ Deno.test("A stage runs again unless it has passed on the same clean commit, wit
   try {
     let runCount = 0;
     const run = (commit: string, { seeds = 1, passes = true, madeAt = "" } = {}): Promise<number> =>
-      runStage(
-        directory,
-        { ...WELL.surroundings, commit, madeAt },
+      new KeptStages(directory, { ...WELL.surroundings, commit, madeAt }).run(
         { name: "seeds", inputs: [seeds], run: () => Promise.resolve(++runCount), hasPassed: () => passes },
       );
     assertEquals([await run("a1", { passes: false }), await run("a1")], [1, 2]);
     assertEquals(await run("a1", { madeAt: "later" }), 2);
     assertEquals([await run("a1", { seeds: 2 }), await run("b2", { seeds: 2 })], [3, 4]);
     assertEquals([await run("b2+"), await run("b2+")], [5, 6]);
+    const other = new KeptStages(directory, { ...WELL.surroundings, commit: "b2", systems: ["another"] });
+    await other.run({
+      name: "seeds",
+      inputs: [2],
+      run: () => Promise.reject(new Error()),
+      hasPassed: () => true,
+    });
+    assertEquals(other.surroundings.systems, ["another", ...WELL.surroundings.systems]);
+  } finally {
+    await Deno.remove(directory, { recursive: true });
+  }
+});
+
+Deno.test("After an interruption or a failure, only the test files that have not passed run again", async () => {
+  const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
+  try {
+    const ran: string[] = [];
+    const run = (commit: string, { failing = "", stopsAt = "" } = {}): Promise<TimedResults> =>
+      new KeptStages(directory, { ...WELL.surroundings, commit }).runTests({
+        name: "tests",
+        inputs: [],
+        paths: ["a", "b", "c"],
+        run: (paths, onBatch) =>
+          Promise.resolve(paths.map((file) => {
+            if (file === stopsAt) throw new Error("interrupted");
+            ran.push(file);
+            const result = {
+              ...WELL.tests[0]!,
+              file,
+              outcome: file === failing ? "failed" : "passed",
+            } as const;
+            onBatch([result]);
+            return result;
+          })),
+      });
+    await assertRejects(() => run("a1", { failing: "a", stopsAt: "c" }), Error, "interrupted");
+    const { results } = await run("a1");
+    assertEquals(ran.splice(0), ["a", "b", "a", "c"]);
+    assertEquals(results.map(({ file, outcome }) => `${file} ${outcome}`), [
+      "a passed",
+      "b passed",
+      "c passed",
+    ]);
+    await run("b2");
+    assertEquals(ran, ["a", "b", "c"]);
   } finally {
     await Deno.remove(directory, { recursive: true });
   }
