@@ -63,6 +63,25 @@ Deno.test(
 );
 
 Deno.test(
+  unless(whyNot, "A simulated replica of the previous release parses its requests itself"),
+  async () => {
+    const previous = await previousRelease();
+    let parsedCount = 0;
+    const parseRequestLine: Release["parseRequestLine"] = (line) => {
+      parsedCount++;
+      return previous.parseRequestLine(line);
+    };
+    // The programs of this seed use conditions that are new in 0.16.0.
+    const scenario = scenarioOfSeed(259_300_003, MIXED);
+    const { findings } = await runScenario(scenario, {
+      releaseOf: () => ({ ...previous, parseRequestLine }),
+    });
+    assertEquals(findings, []);
+    assert(parsedCount > 0);
+  },
+);
+
+Deno.test(
   unless(whyNot, "Mixed seeds catch a renamed field on the wire, which each release alone passes"),
   async () => {
     await using copy = await PlantedCopy.make([]);

@@ -13,10 +13,11 @@ import { Runner } from "../../replica/runner.ts";
 import { Engine } from "../../storage/engine.ts";
 import { openIdentity } from "../../storage/identity.ts";
 import { carryLine, encodeCarrying, encodeMessage } from "../../transport/codec/message.ts";
+import { parseRequestLine } from "../../transport/codec/request.ts";
 
 /**
- * The functions and classes of this checkout that determine a process's disk format and its messages to peers.
- * To simulate an earlier release, a run uses that release's exports of the same names.
+ * The functions and classes of this checkout that determine a process's disk format, its messages to peers, and the
+ * requests that it understands. To simulate an earlier release, a run uses that release's exports of the same names.
  */
 export const THIS_RELEASE = {
   QUARTET_VERSION,
@@ -32,6 +33,7 @@ export const THIS_RELEASE = {
   leavesOf,
   mergeOf,
   openIdentity,
+  parseRequestLine,
   readConfiguration,
   runningConfig,
   startOf,

@@ -7,15 +7,16 @@
  * dies.
  * @module
  */
-import { fail, type Result } from "../../base/failure.ts";
+import { fail, ok, type Result } from "../../base/failure.ts";
 import type { Random } from "../../base/random.ts";
 import type { Attempt, AttemptEnd, Link } from "../../client/client.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { Request } from "../../protocol/request.ts";
 import { decodeReply, encodeReply } from "../../transport/codec/reply.ts";
-import { encodeRequest, parseRequestLine } from "../../transport/codec/request.ts";
+import { encodeRequest } from "../../transport/codec/request.ts";
 import { receiptOf } from "../clients/session.ts";
+import { type Release, THIS_RELEASE } from "./release.ts";
 import type { Asker } from "./sim_process.ts";
 import type { SimReplica } from "./sim_replica.ts";
 import type { SimWorld } from "./sim_world.ts";
@@ -119,7 +120,9 @@ export function drawDelayMs(random: Random): number {
 
 /** Passes a request and its answer through the codec, and checks the answer. */
 export function deliver(replica: SimReplica, id: number, request: Request, asker: Asker): void {
-  replica.request(id, carriedRequest(id, request), {
+  const carried = carriedRequest(id, request, replica.release);
+  if (!carried.ok) return asker.onReply(carriedReply(id, carried));
+  replica.request(id, carried.value, {
     onReply: (result) => {
       checkTrace(request, result);
       checkSession(request, result);
@@ -129,14 +132,14 @@ export function deliver(replica: SimReplica, id: number, request: Request, asker
   });
 }
 
-/** Encodes and decodes a request. */
-function carriedRequest(id: number, request: Request): Request {
+/** Encodes a request, and decodes it as `release` does. Only an earlier release may refuse it. */
+function carriedRequest(id: number, request: Request, release: Release): Result<Request, Failure> {
+  const { parseRequestLine } = release;
   const parsed = parseRequestLine(encodeRequest(id, request));
   const [first] = parsed.ok ? parsed.value : [];
-  if (!first?.isRequest) {
-    throw new TypeError(`a request cannot be decoded: ${encodeRequest(id, request)}`);
-  }
-  return first.request;
+  if (first?.isRequest) return ok(first.request);
+  if (first !== undefined && parseRequestLine !== THIS_RELEASE.parseRequestLine) return fail(first.failure);
+  throw new TypeError(`a request cannot be decoded: ${encodeRequest(id, request)}`);
 }
 
 /** Encodes and decodes an answer. */
