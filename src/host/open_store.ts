@@ -54,6 +54,7 @@ export class OpenStore {
       const { epoch, formerEpochs } = await openIdentity(disk, {
         cluster,
         id,
+        format: config.format,
         entropy,
         derive: leaves,
         log,

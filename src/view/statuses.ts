@@ -43,3 +43,8 @@ export function hintsText({ peers }: Status): string {
   const waiting = peers.filter(({ hints }) => hints > 0);
   return waiting.map(({ id, hints }) => `${hints} for ${printable(id)}`).join(", ") || "none";
 }
+
+/** Orders the versions of quartet from the earliest release to the latest. */
+export function compareVersions(one: string, other: string): number {
+  return one.localeCompare(other, "en", { numeric: true });
+}

@@ -71,7 +71,7 @@ export class MemberStage extends ReplicaStage {
         known_epochs: [this.epoch],
         wall_ms: STAGE_WALL_MS + this.nowMs,
         recovering: false,
-        configuration: { number, running: number, identity, ...report },
+        configuration: { number, running: number, identity, format: FORMAT, ...report },
         ...fields,
       });
     }

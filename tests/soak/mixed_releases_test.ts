@@ -1,5 +1,5 @@
 /** Simulated clusters whose replicas run this checkout or the previous release. @module */
-import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import type { SourceChange } from "../../scripts/planted/bug.ts";
 import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
@@ -62,22 +62,25 @@ Deno.test(
   },
 );
 
-Deno.test(
-  unless(whyNot, "A simulated replica of the previous release parses its requests itself"),
-  async () => {
+/** Seeds with a request that has this text. */
+const PINNED = [[67, '"lease":true'], [259_300_003, '"less":'], [4, '"op":"configure"']] as const;
+
+for (const [seed, text] of PINNED) {
+  Deno.test(unless(whyNot, `Mixed seed ${seed} fails if the previous release refuses ${text}`), async () => {
     const previous = await previousRelease();
-    let parsedCount = 0;
-    const parseRequestLine: Release["parseRequestLine"] = (line) => {
-      parsedCount++;
-      return previous.parseRequestLine(line);
-    };
-    // The programs of this seed use conditions that are new in 0.16.0.
-    const scenario = scenarioOfSeed(259_300_003, MIXED);
-    const { findings } = await runScenario(scenario, {
-      releaseOf: () => ({ ...previous, parseRequestLine }),
-    });
-    assertEquals(findings, []);
-    assert(parsedCount > 0);
+    const scenario = scenarioOfSeed(seed, MIXED);
+    assertEquals((await runScenario(scenario, { releaseOf: () => previous })).findings, []);
+    const parseRequestLine: Release["parseRequestLine"] = (line) =>
+      previous.parseRequestLine(line?.includes(text) ? line.replace('"op":"', '"op":"unknown_') : line);
+    const releaseOf = (): Release => ({ ...previous, parseRequestLine });
+    await assertRejects(() => runScenario(scenario, { releaseOf }), TypeError, "cannot decode a request");
+  });
+}
+
+Deno.test(
+  unless(whyNot, "Healthy mixed seeds pass with siblings on slow disks, and with few requests"),
+  async () => {
+    for (const seed of [18_110_212, 18_110_330]) assertEquals((await runSeed(seed, MIXED)).findings, []);
   },
 );
 

@@ -7,6 +7,7 @@ import { join } from "@std/path";
 import { directoryLike, findView } from "../../src/start/view_directory.ts";
 import type { ViewStart } from "../../src/start/view_start.ts";
 import { openLockedDisk } from "../../src/host/data_directory.ts";
+import { BASE_FORMAT } from "../../src/protocol/format.ts";
 import { openIdentity } from "../../src/storage/identity.ts";
 import { MANIFEST } from "../../src/storage/manifest.ts";
 
@@ -21,7 +22,7 @@ async function viewIn(data: string, env: Env): Promise<ViewStart> {
 /** Creates the files of a first start that matter here. */
 async function begin(data: string, { config: { cluster }, id }: ViewStart): Promise<void> {
   const disk = await openLockedDisk(data);
-  await openIdentity(disk, { cluster, id, entropy: { uint32: () => 7 } });
+  await openIdentity(disk, { cluster, id, format: BASE_FORMAT, entropy: { uint32: () => 7 } });
   disk.close();
   await Deno.writeTextFile(join(data, MANIFEST), "");
 }

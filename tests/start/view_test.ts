@@ -7,6 +7,7 @@ import { openView, VIEW_FILE } from "../../src/start/view.ts";
 import { parseView } from "../../src/start/view_start.ts";
 import { openLockedDisk } from "../../src/host/data_directory.ts";
 import { runningConfig, startOf } from "../../src/replica/configuration/configuration_start.ts";
+import { BASE_FORMAT } from "../../src/protocol/format.ts";
 import { openIdentity } from "../../src/storage/identity.ts";
 import { MANIFEST } from "../../src/storage/manifest.ts";
 
@@ -63,7 +64,7 @@ Deno.test("A replica starts though its process ended while it moved its old data
       assert(opened.ok, JSON.stringify(opened));
       const { id, file, afterLeaving } = opened.value;
       const disk = await openLockedDisk(data);
-      const who = { cluster: file.cluster, id, entropy: { uint32: () => 7 } };
+      const who = { cluster: file.cluster, id, format: BASE_FORMAT, entropy: { uint32: () => 7 } };
       await openIdentity(disk, who).finally(() => disk.close());
       return () => afterLeaving!(file);
     };

@@ -1,5 +1,6 @@
 /** Checks the examples in `src/storage/FORMAT.md`. @module */
 import { assert, assertEquals } from "@std/assert";
+import { BASE_FORMAT } from "../../src/protocol/format.ts";
 import { openIdentity } from "../../src/storage/identity.ts";
 import { isUnfinishedFile } from "../../src/storage/unfinished.ts";
 import { StoreUnderTest, write } from "./tested_store.ts";
@@ -39,7 +40,7 @@ Deno.test("every worked example of FORMAT.md is what the engine writes", async (
 Deno.test("the example of an identity is what a new directory gets, twice", async () => {
   const { disk, time } = new StoreUnderTest();
   const entropy = { uint32: () => 0x0badcafe };
-  await time.finish(openIdentity(disk, { cluster: "lab", id: "r1", entropy }));
+  await time.finish(openIdentity(disk, { cluster: "lab", id: "r1", format: BASE_FORMAT, entropy }));
   const expected = (await examples()).get("text identity");
   for (const file of ["identity", "identity.copy"]) {
     assertEquals(new TextDecoder().decode(disk.peek(file)), expected);

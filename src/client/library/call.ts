@@ -52,7 +52,12 @@ export interface Found {
   readonly version: VersionName | undefined;
 }
 
-export type Answer = Result<Reply | Found, Failure>;
+/** The answer to a range delete in an eventual keyspace. Nothing was sent, so the caller must list and delete the keys. */
+export interface Eventual {
+  readonly kind: "eventual";
+}
+
+export type Answer = Result<Reply | Found | Eventual, Failure>;
 
 /**
  * How much of the answer the caller of a get needs: the value, the value and its version, or the whole answer with
@@ -174,13 +179,6 @@ export const TIMEOUT_MS_MAX = 1_201_000;
 
 /** The failure of calls after `close`. */
 export const CLOSED: Failure = { code: "unavailable", message: "this client is closed; connect again" };
-
-/** Ends a range delete that was not sent, so that its caller lists and deletes the keys instead. */
-export const NEEDS_LISTING: Failure = {
-  code: "unsupported_version",
-  message: "this keyspace has no atomic range delete",
-  definite: true,
-};
 
 const OPEN_HEDGE: Failure = {
   code: "timeout",

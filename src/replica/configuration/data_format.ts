@@ -4,9 +4,9 @@
  * sees in its cluster, so that neither a forced change nor an old copy of a directory can lower it.
  *
  * The first configuration of a cluster is not voted on: each replica derives it from its own file. So a replica
- * begins with the old format, and says in its heartbeats that it is *fresh*: its directory has been in no cluster
- * before this start. Once all members have said so, none of them runs the previous release, and none has data to take
- * back to it.
+ * begins with `BASE_FORMAT`, and says in its heartbeats that it is *fresh*: its directory has been in no cluster
+ * before this start. Once all members have said so, none of them has data to take back to the previous release. That
+ * release says `fresh` too, but only with a format below `BASE_FORMAT`, and so does not count.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -14,12 +14,15 @@ import { BASE_FORMAT, FORMAT } from "../../protocol/format.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Message } from "../../messages/envelope.ts";
 import type { ConfigurationReport } from "../../messages/heartbeat.ts";
-import { BULK_VERSION } from "../../protocol/protocol_version.ts";
+import { REPLICA_PROTOCOL_VERSION } from "../../protocol/protocol_version.ts";
 import type { Core } from "../core/core.ts";
 import type { Effect } from "../core/event.ts";
 import type { Reports } from "./reports.ts";
 import { formatOf } from "./stored.ts";
 import type { Voter } from "./voter.ts";
+
+/** Stands for the format of a peer that has named none. It is below every format that this release runs. */
+const UNNAMED_FORMAT = 0;
 
 export class DataFormat {
   readonly #core: Pick<Core, "config" | "peers">;
@@ -42,8 +45,7 @@ export class DataFormat {
 
   get report(): Pick<ConfigurationReport, "format" | "fresh"> {
     const { format } = this.#core.config;
-    if (format > BASE_FORMAT) return { format };
-    return this.#isFresh ? { fresh: true } : {};
+    return this.#isFresh && format < FORMAT ? { format, fresh: true } : { format };
   }
 
   /** Whether a higher format is on its way to the disk. */
@@ -58,20 +60,21 @@ export class DataFormat {
   }
 
   /** Requires: `Reports` has noted the heartbeat, and its sender is a member. */
-  onHeartbeat(from: ReplicaId, { format = BASE_FORMAT, fresh, identity }: ConfigurationReport): void {
+  onHeartbeat(from: ReplicaId, report: ConfigurationReport): void {
+    const { format = UNNAMED_FORMAT, identity } = report;
     this.#stored.set(from, format);
     // Compare the identities strictly. A member without one may have founded a cluster of its own before it was added.
     const isOwnCluster = identity === this.#voter.chosen.value.identity;
     if (isOwnCluster && format <= FORMAT) this.#raise(format);
     // Stay unfresh even if that member is wiped later, because this directory then continues its cluster.
-    if (!fresh) this.#isFresh = false;
+    if (!isFreshFounder(report)) this.#isFresh = false;
     this.foundIfAllFresh();
   }
 
   foundIfAllFresh(): void {
     if (this.#voter.chosen.number > 0) this.#isFresh = false;
     if (!this.#isFresh) return;
-    if (this.#core.peers.ids().every((id) => this.#reports.of(id)?.fresh)) this.#raise(FORMAT);
+    if (this.#core.peers.ids().every((id) => isFreshFounder(this.#reports.of(id)))) this.#raise(FORMAT);
   }
 
   /** Begins to use the format that is on disk. */
@@ -87,7 +90,7 @@ export class DataFormat {
   }
 
   /**
-   * Drops the messages that may have commands of a format that their receiver has not stored. Otherwise the previous
+   * Drops the messages that may have commands of a format that their receiver has not stored. Otherwise an earlier
    * release could find such a command in the receiver's Raft log.
    */
   sendable(effects: readonly Effect[]): readonly Effect[] {
@@ -108,9 +111,10 @@ export class DataFormat {
     const isLog = message.type === "group" && ["append", "snapshot"].includes(message.body.kind);
     if (!isLog && message.type !== "forward") return false;
     const { config, peers } = this.#core;
-    if ((this.#stored.get(peer) ?? BASE_FORMAT) >= config.format) return false;
-    // This release refuses a forwarded request by itself if it lacks the format.
-    return isLog || peers.olderThan(BULK_VERSION).includes(peer);
+    if ((this.#stored.get(peer) ?? UNNAMED_FORMAT) >= config.format) return false;
+    if (isLog) return true;
+    // A release that knows the format refuses a forwarded request by itself until it has stored that format.
+    return config.format > BASE_FORMAT && peers.olderThan(REPLICA_PROTOCOL_VERSION).includes(peer);
   }
 
   #raise(format: number): void {
@@ -118,4 +122,9 @@ export class DataFormat {
     mark("configuration: the format raised without a vote");
     this.#voter.change({ format });
   }
+}
+
+/** Whether the sender is fresh, and runs this release. */
+function isFreshFounder(report: ConfigurationReport | undefined): boolean {
+  return report?.fresh === true && report.format === BASE_FORMAT;
 }

@@ -13,7 +13,7 @@ import { type Edit, editsBetween, placingEdits } from "../../config/edits.ts";
 /** What the cluster file had for each field when the cluster last changed that field. */
 export interface FileRecord {
   /**
-   * The newest configuration that the record covers. The previous release keeps the record without updating it, which
+   * The newest configuration that the record covers. Release 0.15.0 kept the record without updating it, which
    * shows here.
    */
   readonly number: number;

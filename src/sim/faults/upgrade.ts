@@ -5,6 +5,7 @@ import { BASE_FORMAT, FORMAT } from "../../protocol/format.ts";
 import type { ConfigurationWatch } from "../configuration_watch.ts";
 import type { Scenario } from "../scenario/scenario.ts";
 import { THIS_RELEASE } from "../world/release.ts";
+import { deliver } from "../world/sim_link.ts";
 import type { SimReplica } from "../world/sim_replica.ts";
 import type { SimWorld } from "../world/sim_world.ts";
 
@@ -38,7 +39,7 @@ export class Upgrade {
   /** Checks that only the operator raises the format. */
   onUsed(id: ReplicaId, { format = BASE_FORMAT }: Partial<ClusterConfig>): void {
     const hasAsked = this.#requestId < FIRST_REQUEST;
-    if (!this.#world.foundsOldFormat || hasAsked || format === BASE_FORMAT) return;
+    if (!this.#world.foundsOldFormat || hasAsked || format <= BASE_FORMAT) return;
     this.#world.violate(
       "configuration",
       `${id} uses format ${format}, although nobody has finished the upgrade`,
@@ -48,14 +49,19 @@ export class Upgrade {
   /** Repeats the request until the cluster has the format, or the faults end. Waits while an old release runs. */
   #finish(): void {
     const world = this.#world;
-    const { number, value: { content, format } } = this.#watch.newest;
+    const { number, value: { content, format = BASE_FORMAT } } = this.#watch.newest;
     world.isUpgraded = true;
-    if (format === FORMAT || world.queue.nowMs > this.#scenario.phases.faultsMs) return;
+    if (Math.max(format, BASE_FORMAT) === FORMAT || world.queue.nowMs > this.#scenario.phases.faultsMs) {
+      return;
+    }
     world.queue.after(RETRY_MS, () => this.#finish());
     if (this.#replicas.some(({ isDown, release }) => !isDown && release !== THIS_RELEASE)) return;
     const ready = this.#replicas.filter(({ isReady, isMember }) => isReady && isMember);
     const id = this.#requestId--;
-    ready.at(id % ready.length)?.request(
+    const asked = ready.at(id % ready.length);
+    if (asked === undefined) return;
+    deliver(
+      asked,
       id,
       { op: "configure", number, content, format: FORMAT },
       {

@@ -1,6 +1,6 @@
-/** Checks that a replica logs no command that the previous release lacks, until its directory has `BULK_FORMAT`. @module */
+/** Checks that a replica logs a command only when its directory has the data format of that command. @module */
 import type { Command } from "../../messages/command.ts";
-import { BULK_FORMAT } from "../../protocol/format.ts";
+import { FORMAT } from "../../protocol/format.ts";
 import { isComparison } from "../../protocol/request.ts";
 import { decodeStored, formatOf } from "../../replica/configuration/stored.ts";
 import type { Effect, Event } from "../../replica/core/event.ts";
@@ -24,18 +24,25 @@ export class FormatWatch {
 
   onEffect(effect: Effect): void {
     if (effect.kind === "keep") this.#writing = effect.bytes;
-    if (effect.kind !== "store" || this.#format >= BULK_FORMAT) return;
+    if (effect.kind !== "store" || this.#format >= FORMAT) return;
     for (const { key, value } of effect.writes) {
       const isLogRecord = key[0] === "r" && key[key.indexOf("\0") + 1] === "l";
       if (!isLogRecord || value.length === 0) continue;
-      const bulk = decodeLogRecord(value).entries.find(({ command }) => command && isBulk(command));
-      if (bulk === undefined) continue;
+      const early = decodeLogRecord(value).entries.find(({ command }) =>
+        command && formatFor(command) > this.#format
+      );
+      if (early === undefined) continue;
       this.#report(
         "a command is stored only after its format",
-        `${bulk.command!.op} in format ${this.#format}`,
+        `${early.command!.op} in format ${this.#format}`,
       );
     }
   }
+}
+
+/** The first data format that has this command, or 5 for all earlier ones. */
+function formatFor(command: Command): number {
+  return isBulk(command) ? 6 : 5;
 }
 
 function isBulk(command: Command): boolean {

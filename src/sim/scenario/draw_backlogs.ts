@@ -17,6 +17,9 @@ const KEYSPACES = {
 const SETTINGS = { segment_bytes: 8_388_608, value_bytes_max: 262_144 };
 const SMALL_SEGMENTS = { ...SETTINGS, segment_bytes: 1_048_576 };
 
+/** The default of `request_timeout_ms`, which these scenarios keep. */
+const REQUEST_TIMEOUT_MS = 2000;
+
 /**
  * Segments are small only if a sync takes at most this share of a call's time limit. The large values of the backlogs
  * and of `withOverwrites` fill small segments, and each segment takes four syncs.
@@ -34,8 +37,9 @@ const SYNC_PARTS = [0, 0.02, 0.06, 0.1];
 const SYNC_MS_MAX = 350;
 
 /**
- * With siblings, a sync takes at most this share of a call's time limit. A delete of siblings may wait for ten
- * syncs in a row: four for each of its two writes, and two for a read repair.
+ * With siblings, a sync takes at most this share of a call's time limit, and of `request_timeout_ms`. A delete of
+ * siblings may wait for ten syncs in a row: four for each of its two writes, and two for a read repair. So may a put of
+ * a key at `siblings_max`, which several replicas refuse in turn.
  */
 const SIBLINGS_SYNC_PART_MAX = 0.08;
 
@@ -85,8 +89,10 @@ export function withBacklogs(scenario: Scenario): Scenario {
   const { cluster, clients, phases } = scenario;
   const timeoutMs = random.pick([1000, 1000, 3000, 5000]);
   const hasSiblings = Object.values(cluster.keyspace).some((table) => (table as Values).siblings === true);
-  const syncPart = Math.min(random.pick(SYNC_PARTS), hasSiblings ? SIBLINGS_SYNC_PART_MAX : 1);
-  const syncMs = Math.min(SYNC_MS_MAX, timeoutMs * syncPart);
+  const syncMsMax = hasSiblings
+    ? SIBLINGS_SYNC_PART_MAX * Math.min(timeoutMs, REQUEST_TIMEOUT_MS)
+    : SYNC_MS_MAX;
+  const syncMs = Math.min(syncMsMax, timeoutMs * random.pick(SYNC_PARTS));
   const isBusy = timeoutMs >= BUSY_LIMIT_MS_MIN && random.chance(600);
   const keptPerMille = Math.min(1000, Math.floor(1000 * STEPS_MAX / scenario.steps.length));
   // Leave out the steps that pause their program, because a pause may outlast a call's time limit or a lease.

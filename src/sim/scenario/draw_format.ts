@@ -1,20 +1,20 @@
 /** Draws the data format with which a cluster begins, and the time of `upgrade finish`. @module */
 import { Random } from "../../base/random.ts";
+import { BASE_FORMAT, FORMAT } from "../../protocol/format.ts";
 import type { Scenario } from "./scenario.ts";
 
-const OLD_FORMAT_PER_MILLE = 300;
-
-/** The chance that a cluster with the old format gets the new one during the run. */
-const UPGRADE_PER_MILLE = 600;
+/** The chance that a cluster begins with the old format, and gets the new one during the run. */
+const UPGRADE_PER_MILLE = 100;
 
 /** The slowest sync for which the manual promises speed. */
 const PROMPT_SYNC_MS = 50;
 
 export function withFormat(scenario: Scenario): Scenario {
   const random = Random.of(scenario.seed, "format");
-  if (!random.chance(OLD_FORMAT_PER_MILLE)) return scenario;
+  if (FORMAT === BASE_FORMAT || !random.chance(UPGRADE_PER_MILLE)) return scenario;
   const upgradeMs = Math.floor(scenario.phases.faultsMs * random.between(10, 70) / 100);
-  return withOldFormat(scenario, random.chance(UPGRADE_PER_MILLE) ? upgradeMs : undefined);
+  const upgraded = withOldFormat(scenario, upgradeMs);
+  return upgraded.cluster.upgradeMs === undefined ? scenario : upgraded;
 }
 
 /** Makes the cluster begin with the old format, and raises it from `upgradeMs` on, if the scenario allows that. */

@@ -7,7 +7,7 @@
  * dies.
  * @module
  */
-import { fail, ok, type Result } from "../../base/failure.ts";
+import { fail, type Result } from "../../base/failure.ts";
 import type { Random } from "../../base/random.ts";
 import type { Attempt, AttemptEnd, Link } from "../../client/client.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -16,7 +16,7 @@ import type { Request } from "../../protocol/request.ts";
 import { decodeReply, encodeReply } from "../../transport/codec/reply.ts";
 import { encodeRequest } from "../../transport/codec/request.ts";
 import { receiptOf } from "../clients/session.ts";
-import { type Release, THIS_RELEASE } from "./release.ts";
+import type { Release } from "./release.ts";
 import type { Asker } from "./sim_process.ts";
 import type { SimReplica } from "./sim_replica.ts";
 import type { SimWorld } from "./sim_world.ts";
@@ -118,11 +118,12 @@ export function drawDelayMs(random: Random): number {
   return random.below(1000) / 1000 * DELAY_MS_MAX;
 }
 
-/** Passes a request and its answer through the codec, and checks the answer. */
-export function deliver(replica: SimReplica, id: number, request: Request, asker: Asker): void {
-  const carried = carriedRequest(id, request, replica.release);
-  if (!carried.ok) return asker.onReply(carriedReply(id, carried));
-  replica.request(id, carried.value, {
+/**
+ * Passes a request and its answer through the codec, and checks the answer. Returns false if the replica takes no
+ * requests.
+ */
+export function deliver(replica: SimReplica, id: number, request: Request, asker: Asker): boolean {
+  return replica.request(id, carriedRequest(id, request, replica.release), {
     onReply: (result) => {
       checkTrace(request, result);
       checkSession(request, result);
@@ -132,14 +133,17 @@ export function deliver(replica: SimReplica, id: number, request: Request, asker
   });
 }
 
-/** Encodes a request, and decodes it as `release` does. Only an earlier release may refuse it. */
-function carriedRequest(id: number, request: Request, release: Release): Result<Request, Failure> {
-  const { parseRequestLine } = release;
-  const parsed = parseRequestLine(encodeRequest(id, request));
+/** Encodes a request, and decodes it as `release` does. The previous release knows all requests of this one. */
+function carriedRequest(
+  id: number,
+  request: Request,
+  { parseRequestLine, QUARTET_VERSION }: Release,
+): Request {
+  const line = encodeRequest(id, request);
+  const parsed = parseRequestLine(line);
   const [first] = parsed.ok ? parsed.value : [];
-  if (first?.isRequest) return ok(first.request);
-  if (first !== undefined && parseRequestLine !== THIS_RELEASE.parseRequestLine) return fail(first.failure);
-  throw new TypeError(`a request cannot be decoded: ${encodeRequest(id, request)}`);
+  if (first?.isRequest) return first.request;
+  throw new TypeError(`${QUARTET_VERSION} cannot decode a request: ${line}`);
 }
 
 /** Encodes and decodes an answer. */

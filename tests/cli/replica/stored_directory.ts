@@ -7,6 +7,7 @@ import { DenoDisk } from "../../../src/host/deno_disk.ts";
 import type { Merge, StoreResult, StoreWrite } from "../../../src/ports.ts";
 import { mergeStored } from "../../../src/replica/merge.ts";
 import { Engine } from "../../../src/storage/engine.ts";
+import { BASE_FORMAT } from "../../../src/protocol/format.ts";
 import { openIdentity } from "../../../src/storage/identity.ts";
 
 const LOG = { write: (): void => {} };
@@ -33,7 +34,7 @@ export class StoredDirectory implements AsyncDisposable {
     for (const [index, writes] of starts.entries()) {
       const disk = await DenoDisk.open(directory.path);
       const entropy = { uint32: () => 0xbadcafe };
-      await openIdentity(disk, { cluster: "lab", id: "r1", entropy });
+      await openIdentity(disk, { cluster: "lab", id: "r1", format: BASE_FORMAT, entropy });
       const engine = await Engine.open({
         ...{ disk, merge, log: LOG, segmentBytes: 65_536, memoryBytes: 16e6, bitsPerKey: 10 },
         entropy,

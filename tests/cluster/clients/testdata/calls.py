@@ -459,8 +459,7 @@ class EverydayCalls(Case):
             self.assertNotIn(kv.session, ("", before))
 
     def test_delete_range_takes_bounds(self):
-        old = Relay(lambda _, body: refusal(400, "unsupported_version") if body.keys() & {"prefix", "after"} else None)
-        for kv in (self.main, self.ledger, self.carts, Client(old.url, "ledger")):
+        for kv in (self.main, self.ledger, self.carts):
             keys = [f"{self.key}/{n:03}" for n in range(600)]
             kv.batch(puts(keys))
             self.assertEqual(kv.delete_range(prefix=self.key, after=keys[9], before=keys[590]), 580)
@@ -1016,25 +1015,6 @@ class LateWrites(Case):
         relay = Relay(at("/clock", (200, b'{"clock_stamp":1}')))
         Client(relay.url, "carts").put(self.key, "v")
         self.assertEqual((len(relay.bodies("/batch")), self.carts.read(self.key).values), (2, ["v"]))
-
-    def test_replica_that_knows_no_bounds_gets_the_write_without_them(self):
-        refused = 200, b"[%s]" % refusal(400, "malformed_request")[1]
-        relay = Relay(lambda _, body: refused if "deadline_stamp" in json.dumps(body) else None)
-        kv = Client(relay.url, "main")
-        for value in "abc":
-            kv.put(self.key, value)
-        with clocks_ahead(quartet._READING_AGE_MAX + 1):
-            kv.put(self.key, "d")
-        self.assertEqual(kv.get(self.key), "d")
-        bounded = ["deadline_stamp" in body["requests"][0] for body in relay.bodies("/batch")]
-        self.assertEqual(bounded, [True, False, False, False, True, False])
-
-    def test_malformed_write_leaves_the_next_its_bounds(self):
-        relay = Relay()
-        kv = Client(relay.url, "ranges")
-        self.fails_with("malformed_request", kv.put, 1, "v", context="nonsense")
-        kv.delete(1)
-        self.assertIn("deadline_stamp", relay.bodies("/batch")[-1]["requests"][0])
 
 
 class Locks(Case):
