@@ -37,7 +37,7 @@ mkdir -m 1777 "$TMPDIR"
 passed=0
 failed=0
 output=$scratch/output
-touch "$scratch/failures" "$scratch/skipped"
+touch "$scratch/failures"
 
 # Runs a command within what is left of the time; its output is shown and kept in $output.
 attempt() {
@@ -113,19 +113,10 @@ provide() {
   fi
 }
 
-# A step that is skipped, with a note, if a contributor without root lacks its program.
-step_if_installed() {
-  if command -v "$2" >/dev/null || needs_all_programs; then
-    step "$@"
-  else
-    echo "== $1 SKIPPED: $2 is not installed" | tee -a "$scratch/skipped"
-  fi
-}
-
-# Prints the skipped steps, the failures and the counts, and fails if there are failures.
+# Prints the failures and the counts, and fails if there are failures.
 finish() {
   echo "== done in $SECONDS s"
-  cat "$scratch/skipped" "$scratch/failures"
+  cat "$scratch/failures"
   echo "$passed passed, $failed failed"
   [ $failed -eq 0 ]
 }

@@ -3,6 +3,7 @@ import { resolve } from "@std/path";
 import { print } from "../print.ts";
 import { ROOT } from "../repository.ts";
 import { type Batch, type OnTest, runBatch } from "./batch.ts";
+import { type Check, describeCheck, runCheck } from "./checks.ts";
 import { describeFailures } from "./output.ts";
 import { JOB_COUNT, runPool } from "./pool.ts";
 import { byFile, type TestResult } from "./results.ts";
@@ -20,7 +21,9 @@ export interface RunOptions {
   /** More flags for `deno test`. */
   readonly flags?: readonly string[];
   readonly isVerbose?: boolean;
-  /** Called with the results of each process that has ended. */
+  /** These commands run in the pool of the tests, and begin first. */
+  readonly checks?: readonly Check[];
+  /** Called with the results of each process of tests that has ended. */
   readonly onBatch?: (results: readonly TestResult[]) => void;
 }
 
@@ -43,7 +46,7 @@ const PROGRESS_MS = 5000;
 /** In a long run, the time between two lines of progress grows to this share of the time so far. */
 const PROGRESS_SHARE = 1 / 30;
 
-/** Runs the selected tests. Throws `InterruptedError`. */
+/** Runs the selected tests, and the checks. Throws `InterruptedError`. */
 export async function runTests(
   selection: Selection,
   options: RunOptions = {},
@@ -53,18 +56,24 @@ export async function runTests(
   using progress = options.isVerbose ? undefined : new Progress(selection.paths.length);
   using interrupt = new Interrupt(() => [...running].flatMap(({ paths }) => paths.length === 1 ? paths : []));
   if (options.shipped) Deno.copyFileSync(options.shipped, copyOf(options.shipped));
-  await runPool(
-    batchesOf(selection, options).map((batch) => async () => {
-      if (interrupt.signal.aborted) return;
-      running.add(batch);
-      const ended = await runBatch(batch, interrupt.signal, progress?.onTest);
-      running.delete(batch);
-      if (interrupt.signal.aborted) return;
-      results.push(...ended.results);
-      options.onBatch?.(ended.results);
-      for (const text of describeFailures(ended)) print(`\n${text}\n`);
-    }),
-  );
+  const checkJobs = (options.checks ?? []).map((check) => async () => {
+    if (interrupt.signal.aborted) return;
+    const result = await runCheck(check, interrupt.signal);
+    if (interrupt.signal.aborted) return;
+    results.push(result);
+    print(describeCheck(result));
+  });
+  const testJobs = batchesOf(selection, options).map((batch) => async () => {
+    if (interrupt.signal.aborted) return;
+    running.add(batch);
+    const ended = await runBatch(batch, interrupt.signal, progress?.onTest);
+    running.delete(batch);
+    if (interrupt.signal.aborted) return;
+    results.push(...ended.results);
+    options.onBatch?.(ended.results);
+    for (const text of describeFailures(ended)) print(`\n${text}\n`);
+  });
+  await runPool([...checkJobs, ...testJobs]);
   interrupt.signal.throwIfAborted();
   return results.sort(byFile);
 }

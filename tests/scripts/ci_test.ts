@@ -1,6 +1,7 @@
 /** Tests of `.ci/steps.sh`, on a machine where nothing can be installed. @module */
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
+import { CI_CHECKS } from "../../scripts/ok.ts";
 import { ROOT } from "../../scripts/repository.ts";
 import { unless, WHY_NOT_LINUX, whyNoProgram } from "../harness/abilities.ts";
 import { type CommandResult, runCommand } from "../harness/processes.ts";
@@ -25,35 +26,31 @@ function runSteps(steps: string, user: Record<string, string>): Promise<CommandR
   return runCommand("bash", ["-c", script], "", { ...user, UPDATE: "" });
 }
 
-Deno.test(
-  unless(WHY_NOT, "A contributor without root is told at the end which steps were skipped"),
-  async () => {
-    const { code, stdout } = await runSteps(
-      "provide no-linter; step_if_installed lint no-linter",
-      CONTRIBUTOR,
-    );
-    assertMatch(stdout, /== lint SKIPPED: no-linter is not installed\n0 passed, 0 failed\n$/);
-    assertEquals(code, 0);
-  },
-);
-
-Deno.test(unless(WHY_NOT, "A step whose program is installed can fail for a contributor too"), async () => {
-  assertEquals((await runSteps("step_if_installed lint false", CONTRIBUTOR)).code, 1);
+Deno.test(unless(WHY_NOT, "A contributor without root goes on without a missing program"), async () => {
+  const { code, stdout } = await runSteps("provide no-linter", CONTRIBUTOR);
+  assertMatch(stdout, /== only root can install no-linter; going on without\n.*\n0 passed, 0 failed\n$/);
+  assertEquals(code, 0);
 });
 
 Deno.test(unless(WHY_NOT, "On GitHub and as root, a missing program fails the run"), async () => {
   for (const user of [GITHUB, ROOT_USER]) {
-    for (const steps of ["provide no-linter", "step_if_installed lint no-linter"]) {
-      const { code, stdout } = await runSteps(steps, user);
-      assertStringIncludes(stdout, "0 passed, 1 failed", steps);
-      assertEquals(code, 1, steps);
-    }
+    const { code, stdout } = await runSteps("provide no-linter", user);
+    assertStringIncludes(stdout, "0 passed, 1 failed");
+    assertEquals(code, 1);
   }
 });
 
+function wordsAfter(path: string, start: RegExp): string[] {
+  return start.exec(Deno.readTextFileSync(join(ROOT, path)))![1]!.split(" ");
+}
+
+Deno.test("The gate asks for the program of each check, which would be ignored without it", () => {
+  const provided = ["deno", ...wordsAfter(".ci/run", /^provide (.*)/m)];
+  const programs = CI_CHECKS.map(({ command }) => command[0]);
+  assertEquals(programs.filter((program) => !provided.includes(program)), []);
+});
+
 Deno.test("The gate's workflow installs each package that the gate asks for", () => {
-  const wordsAfter = (path: string, start: RegExp): string[] =>
-    start.exec(Deno.readTextFileSync(join(ROOT, path)))![1]!.split(" ");
   const packages = wordsAfter(".ci/run", /^provide (.*)/m).map((word) => word.split(":").at(-1));
   assertEquals(wordsAfter(".github/workflows/ok.yml", /apt-get install .*-y (.*)/), packages);
 });
