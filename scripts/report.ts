@@ -17,10 +17,10 @@ import {
   type ReportData,
   soakProblemsOf,
 } from "./report/report_data.ts";
-import { lookAround } from "./report/surroundings.ts";
 import { testKindOf } from "./report/test_kind.ts";
+import { fullTestStage } from "./report/test_stage.ts";
 import { ROOT } from "./repository.ts";
-import { InterruptedError, runTests } from "./test/run.ts";
+import { InterruptedError } from "./test/run.ts";
 import { pickTests, readTestFiles } from "./test/selection.ts";
 
 /** Ends a report whose seeds have failed, because the long stages after them could not make it pass. */
@@ -40,7 +40,7 @@ function exitedWell<T>({ exitCode }: Ended<T>): boolean {
  */
 async function collect({ seeds, isPlanted, filter, shipped, output }: ReportOptions): Promise<ReportData> {
   // Reads the commit first. Why: the report must name the commit that was checked out when the tests began.
-  const stages = new KeptStages(join(ROOT, "dist/report"), lookAround(output));
+  const stages = KeptStages.open(output);
   const stepCount = isPlanted ? 4 : 3;
   // Each commit has new seeds, so these are the most likely to fail, and come first. The operator's are the quickest.
   print(`report 1/${stepCount}  ${seeds} simulated clusters`);
@@ -60,15 +60,10 @@ async function collect({ seeds, isPlanted, filter, shipped, output }: ReportOpti
   const failedSeeds = soak.value.failed.map(({ seed, wrong }) => `seed ${seed}: ${wrong}`);
   stopIfFailed([...soakProblemsOf(soak), ...failedSeeds]);
   print(`report 2/${stepCount}  tests`);
-  Deno.env.set("QUARTET_FULL", "1");
   const texts = readTestFiles();
   const selection = pickTests(filter === undefined ? [] : [filter], texts);
-  const { results, seconds: testSeconds } = await stages.runTests({
-    name: "tests",
-    inputs: [filter, shipped !== undefined],
-    paths: selection.paths,
-    run: (paths, onBatch) => runTests({ ...selection, paths }, { shipped, onBatch }),
-  });
+  const testStage = fullTestStage(selection, { filter, shipped });
+  const { results, seconds: testSeconds } = await stages.runTests(testStage);
   print(`report 3/${stepCount}  scores of a strong keyspace`);
   const scores = await runScores();
   if (isPlanted) print(`report 4/${stepCount}  planted bugs`);

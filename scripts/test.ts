@@ -8,6 +8,9 @@ import { parseArgs } from "@std/cli/parse-args";
 import { typedDeno } from "../src/cli/local/program.ts";
 import { UsageError } from "../src/cli/text/arguments.ts";
 import { print, printError } from "./print.ts";
+import { KeptStages } from "./report/kept_stages.ts";
+import { REPORT_PATH } from "./report/options.ts";
+import { fullTestStage } from "./report/test_stage.ts";
 import { summaryLines, timeLines } from "./test/output.ts";
 import { InterruptedError, runTests } from "./test/run.ts";
 import {
@@ -24,7 +27,8 @@ const HELP =
 
 A filter is a part of a test file's path, or a part of a test's name.
 
-  --all            the long run: all folders, and random tests with all their cases
+  --all            the long run: all folders, and random tests with all their cases; without filters, it keeps
+                   the files that pass in dist/report, and deno task report does not run them again
   --costly         select the files of ${COSTLY_LIST}, as if each were a filter
   --shipped FILE   child processes run this program, and so do all commands in the files of ${SHIPPED_LIST}
   --times          print the seconds of each file
@@ -62,11 +66,16 @@ async function run(args: readonly string[]): Promise<number> {
     : pickTests(filters, texts);
   if (given.all) Deno.env.set("QUARTET_FULL", "1");
   const beganMs = performance.now();
-  const results = await runTests(selection, {
+  const options = {
     shipped: given.shipped as string | undefined,
     flags: [...flags, ...given["--"] ?? []],
     isVerbose: given.verbose === true,
-  });
+  };
+  // Only a whole run counts for the report. A flag of `deno test` could leave tests out.
+  const isWhole = given.all && filters.length === 0 && options.flags.length === 0;
+  const results = isWhole
+    ? await KeptStages.open(REPORT_PATH).runAllTests(fullTestStage(selection, options))
+    : await runTests(selection, options);
   if (results.length === 0) {
     throw new UsageError(
       `no test ran: no test name in the selected files contains "${selection.name ?? ""}"`,

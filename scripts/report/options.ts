@@ -15,13 +15,16 @@ export interface ReportOptions {
   readonly output: string;
 }
 
+/** The default path of the page. */
+export const REPORT_PATH = "tests/REPORT.md";
+
 const FLAGS: Flags = {
   seeds: { value: "N", help: "simulated runs (default 1000), and a tenth as many with the operator" },
   planted: { help: "search for the planted bugs from other seeds too (default)" },
   "no-planted": { help: "skip the search for planted bugs from other seeds; the report notes the omission" },
   tests: { value: "FILTER", help: "run only matching tests, as in deno task test; noted in the report" },
   shipped: { value: "FILE", help: "test this build of the commit, as in deno task test; that is faster" },
-  output: { value: "FILE", help: "path of the report (default tests/REPORT.md)" },
+  output: { value: "FILE", help: `path of the report (default ${REPORT_PATH})` },
   help: { help: "show this text", short: "h" },
 };
 
@@ -45,7 +48,7 @@ export function parseReportOptions(args: readonly string[]): ReportOptions {
     isPlanted: !flags.has("no-planted"),
     filter: flags.get("tests"),
     shipped: flags.get("shipped"),
-    output: flags.get("output") ?? "tests/REPORT.md",
+    output: flags.get("output") ?? REPORT_PATH,
   };
 }
 
@@ -60,6 +63,8 @@ The operator's runs come first, and then the other simulated ones. If either fai
 and leaves the old page alone. After any other failure, the first lines of the new page name it.
 The stages and test files that have passed are kept in dist/report, so a second run on the same commit goes on after them.
 With a copy of that folder, another machine can go on, and the page names both.
+.ci/long and deno task test --all keep their test files there too. Run either first, and give the report the same build
+with --shipped. A file with an ignored test always runs again.
 
   deno task report
   deno task report --seeds 20000

@@ -1,6 +1,8 @@
 /** A copy of the code without its tests, in which a test can run whole tasks. @module */
+import { cpSync } from "node:fs";
 import { dirname, join } from "@std/path";
 import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
+import { ROOT } from "../../scripts/repository.ts";
 import { COSTLY_LIST, SHIPPED_LIST } from "../../scripts/test/selection.ts";
 import { type CommandResult, runCommand } from "../harness/processes.ts";
 
@@ -12,9 +14,10 @@ export function writeFiles({ root }: PlantedCopy, files: Readonly<Record<string,
   }
 }
 
-/** Copies the sources and the scripts, and adds these files. */
+/** Copies the sources, the scripts and the harness, and adds these files. */
 export async function smallRepository(files: Readonly<Record<string, string>>): Promise<PlantedCopy> {
   const copy = await PlantedCopy.make([], ["deno.json", "package.json", "main.ts", "src", "scripts"]);
+  cpSync(join(ROOT, "tests/harness"), join(copy.root, "tests/harness"), { recursive: true });
   writeFiles(copy, { [COSTLY_LIST]: "", [SHIPPED_LIST]: "", ...files });
   return copy;
 }
