@@ -17,7 +17,7 @@ import { runTask } from "./task.ts";
  * The starting seeds of the searches for each planted bug, as offsets from `--from`. Why: the result of a
  * single search depends too much on chance.
  */
-const PLANTED_STARTS = [0, 1000, 2000];
+const PLANTED_STARTS = [0, 1000];
 const FIRST_PROGRESS_MS = 2000;
 const PROGRESS_MS = 10_000;
 const WORKER_FAILED = "a worker process failed; see its error on stderr";
@@ -96,13 +96,13 @@ async function searchShare(options: SoakOptions, share: number): Promise<void> {
 
 async function soakPlanted(options: SoakOptions): Promise<number> {
   const say = options.isJson ? printError : print;
-  say(`planted bug                 median (from ${plantedStarts(options).join(", ")})   checkers`);
+  const startsTitle = `seeds from ${plantedStarts(options).join(", ")}`;
+  say(`planted bug                 ${startsTitle.padEnd(27)} checkers`);
   const rows: PlantedRow[] = [];
   const processes = new SoakProcesses<PlantedRow>(new URL(import.meta.url), options, (row) => {
     rows.push(row);
     const names = row.counts.map((count) => count === null ? `none of ${PLANTED_SEEDS_MAX}` : String(count));
-    const shown = `${row.median ?? "none"} (${names.join(", ")})`;
-    say(`${row.bug.padEnd(27)} ${shown.padEnd(27)} ${row.judges.join(", ")}`);
+    say(`${row.bug.padEnd(27)} ${names.join(", ").padEnd(27)} ${row.judges.join(", ")}`);
   });
   processes.stopOnSignal();
   const isComplete = await processes.ended();

@@ -31,9 +31,9 @@ export function runOperators(seeds: number): Promise<Ended<OperatorSummary>> {
   return asData<OperatorSummary>("scripts/operator.ts", [`${first}-${first + seeds - 1}`, "--json"]);
 }
 
-/** Searches for each planted bug that random runs can find. */
+/** Searches for each planted bug that random runs can find. The tests have searched from seed 0, so this begins later. */
 export function runPlanted(): Promise<Ended<PlantedRow[]>> {
-  return asData<PlantedRow[]>("scripts/soak.ts", ["--planted", "--json"]);
+  return asData<PlantedRow[]>("scripts/soak.ts", ["--planted", "--from", "1000", "--json"]);
 }
 
 /** Computes the scores of a strong keyspace in the scenarios of `tests/sim/ladder/`. */

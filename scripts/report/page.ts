@@ -208,10 +208,13 @@ function searchLines({ planted }: ReportData): string[] {
   const rows = planted.value;
   const caught = rows.filter(({ counts }) => !counts.includes(null));
   const missed = rows.filter(({ counts }) => counts.includes(null));
-  const slowest = caught.toSorted((a, b) => b.median! - a.median!).slice(0, SLOWEST_SHOWN);
+  const slowest = caught.map(({ bug, counts }) => ({ bug, seedCount: Math.max(...counts.map(Number)) }))
+    .sort((a, b) => b.seedCount - a.seedCount)
+    .slice(0, SLOWEST_SHOWN);
   return [
-    `${caught.length} of ${rows.length} bugs were found within 200 seeds from each of three first seeds. These bugs took the most seeds (median): ` +
-    `${slowest.map(({ bug, median }) => `${bug} ${median}`).join(", ") || "none"}.`,
+    `The tests search from seed 0. From each of two other first seeds, ${caught.length} of ${rows.length} bugs were found ` +
+    "within 200 seeds. These bugs took the most seeds: " +
+    `${slowest.map(({ bug, seedCount }) => `${bug} ${seedCount}`).join(", ") || "none"}.`,
     ...(missed.length === 0 ? [] : ["", ...missed.map(({ bug }) => `- **missed:** ${bug}`)]),
   ];
 }

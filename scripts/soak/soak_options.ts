@@ -29,7 +29,7 @@ The soak prints one line for each seed that fails, with the command that runs th
 If a worker process dies, its seed counts as failed, and a new worker runs the remaining seeds.
 Progress goes to stderr. Ctrl-C ends the soak early and prints the results so far, without shrinking.
 
-With --planted, the soak searches for each bug three times, each time beginning with a different seed. It leaves out
+With --planted, the soak searches for each bug twice: from the first seed, and from 1000 seeds later. It leaves out
 bugs that random runs seldom find. Only --from, --cores and --json can be combined with --planted.
 
 The exit code is 1 after a failure, or when a planted bug was not found, and 130 after Ctrl-C without a failure.

@@ -85,8 +85,8 @@ export const WELL: ReportData = {
   bugCount: 2,
   planted: {
     value: [
-      { bug: "ack_before_sync", counts: [3, 1, 7], median: 3, judges: ["kept_writes"] },
-      { bug: "forget_owed", counts: [1, 1, 2], median: 1, judges: ["kept_writes", "convergence"] },
+      { bug: "ack_before_sync", counts: [1, 7], judges: ["kept_writes"] },
+      { bug: "forget_owed", counts: [1, 2], judges: ["kept_writes", "convergence"] },
     ],
     exitCode: 0,
   },
@@ -159,8 +159,8 @@ export const RED: ReportData = {
   },
   planted: {
     value: [
-      { bug: "ack_before_sync", counts: [3, null, 7], median: 7, judges: ["kept_writes"] },
-      { bug: "forget_owed", counts: [null, null, 2], median: null, judges: ["convergence"] },
+      { bug: "ack_before_sync", counts: [null, 7], judges: ["kept_writes"] },
+      { bug: "forget_owed", counts: [null, null], judges: ["convergence"] },
     ],
     exitCode: 1,
   },
