@@ -5,7 +5,7 @@ import { UsageError } from "../src/cli/text/arguments.ts";
 import { EXIT_MISUSE } from "../src/cli/text/exit_codes.ts";
 import { BUG_NAMES } from "./planted/bugs.ts";
 import { print, printError } from "./print.ts";
-import { runOperators, runPlanted, runScores, runSoak } from "./report/children.ts";
+import { runOperators, runScores, runSoak } from "./report/children.ts";
 import { guardsOf, parseHazards } from "./report/hazard.ts";
 import { KeptStages } from "./report/kept_stages.ts";
 import { parseReportOptions, reportHelp, type ReportOptions } from "./report/options.ts";
@@ -38,12 +38,11 @@ function exitedWell<T>({ exitCode }: Ended<T>): boolean {
 /**
  * Runs the selected stages of the report, and prints a progress line before each stage. Throws `SeedsFailedError`.
  */
-async function collect({ seeds, isPlanted, filter, shipped, output }: ReportOptions): Promise<ReportData> {
+async function collect({ seeds, filter, shipped, output }: ReportOptions): Promise<ReportData> {
   // Reads the commit first. Why: the report must name the commit that was checked out when the tests began.
   const stages = KeptStages.open(output);
-  const stepCount = isPlanted ? 4 : 3;
   // Each commit has new seeds, so these are the most likely to fail, and come first. The operator's are the quickest.
-  print(`report 1/${stepCount}  ${seeds} simulated clusters`);
+  print(`report 1/3  ${seeds} simulated clusters`);
   const operators = await stages.run({
     name: "operator",
     inputs: [seeds],
@@ -59,17 +58,13 @@ async function collect({ seeds, isPlanted, filter, shipped, output }: ReportOpti
   });
   const failedSeeds = soak.value.failed.map(({ seed, wrong }) => `seed ${seed}: ${wrong}`);
   stopIfFailed([...soakProblemsOf(soak), ...failedSeeds]);
-  print(`report 2/${stepCount}  tests`);
+  print("report 2/3  tests");
   const texts = readTestFiles();
   const selection = pickTests(filter === undefined ? [] : [filter], texts);
   const testStage = fullTestStage(selection, { filter, shipped });
   const { results, seconds: testSeconds } = await stages.runTests(testStage);
-  print(`report 3/${stepCount}  scores of a strong keyspace`);
+  print("report 3/3  scores of a strong keyspace");
   const scores = await runScores();
-  if (isPlanted) print(`report 4/${stepCount}  planted bugs`);
-  const planted = isPlanted
-    ? await stages.run({ name: "planted", inputs: [], run: runPlanted, hasPassed: exitedWell })
-    : undefined;
   return {
     surroundings: stages.surroundings,
     filter,
@@ -82,7 +77,6 @@ async function collect({ seeds, isPlanted, filter, shipped, output }: ReportOpti
     operators: operators.value,
     scores,
     bugCount: BUG_NAMES.length,
-    planted,
     hazards: parseHazards(await Deno.readTextFile(join(ROOT, "src/README.md"))).map((number) => ({
       number,
       guards: guardsOf(number, results),

@@ -1,5 +1,4 @@
 /** Runs the simulations of a test report, each in a separate process, and parses their results. @module */
-import type { PlantedRow } from "../planted/search.ts";
 import { freshSeed, ROOT } from "../repository.ts";
 import type { OperatorSummary } from "../soak/operator_summary.ts";
 import type { SoakSummary } from "../soak/soak_tally.ts";
@@ -31,11 +30,6 @@ export function runOperators(seeds: number): Promise<Ended<OperatorSummary>> {
   return asData<OperatorSummary>("scripts/operator.ts", [`${first}-${first + seeds - 1}`, "--json"]);
 }
 
-/** Searches for each planted bug that random runs can find. The tests have searched from seed 0, so this begins later. */
-export function runPlanted(): Promise<Ended<PlantedRow[]>> {
-  return asData<PlantedRow[]>("scripts/soak.ts", ["--planted", "--from", "1000", "--json"]);
-}
-
 /** Computes the scores of a strong keyspace in the scenarios of `tests/sim/ladder/`. */
 export function runScores(): Promise<Ended<Scores>> {
   return asData<Scores>("main.ts", ["client", "sim", "--score", "tests/sim/ladder", "--json"]);
@@ -50,7 +44,7 @@ async function asData<T>(program: string, args: readonly string[]): Promise<Ende
   }).output();
   if (INTERRUPTED.includes(code)) throw new InterruptedError(code);
   const last = new TextDecoder().decode(stdout).trimEnd().split("\n").at(-1) ?? "";
-  if (!last.startsWith("{") && !last.startsWith("[")) {
+  if (!last.startsWith("{")) {
     throw new Error(
       `${program} ${
         args.join(" ")

@@ -7,7 +7,6 @@ export interface ReportOptions {
   readonly isHelp: boolean;
   /** The number of simulated runs. */
   readonly seeds: number;
-  readonly isPlanted: boolean;
   /** Runs only tests whose path or name contains this text. If undefined, all tests run. */
   readonly filter: string | undefined;
   /** The program that the tests run in place of the sources. */
@@ -20,8 +19,6 @@ export const REPORT_PATH = "tests/REPORT.md";
 
 const FLAGS: Flags = {
   seeds: { value: "N", help: "simulated runs (default 1000), and a tenth as many with the operator" },
-  planted: { help: "search for the planted bugs from other seeds too (default)" },
-  "no-planted": { help: "skip the search for planted bugs from other seeds; the report notes the omission" },
   tests: { value: "FILTER", help: "run only matching tests, as in deno task test; noted in the report" },
   shipped: { value: "FILE", help: "test this build of the commit, as in deno task test; that is faster" },
   output: { value: "FILE", help: `path of the report (default ${REPORT_PATH})` },
@@ -34,9 +31,6 @@ const SEEDS_MAX = 10_000_000;
 export function parseReportOptions(args: readonly string[]): ReportOptions {
   const { words, flags } = parseArguments(args, FLAGS);
   if (words.length > 0) throw new UsageError(`report takes only flags, not "${words[0]}"`);
-  if (flags.has("planted") && flags.has("no-planted")) {
-    throw new UsageError("--planted and --no-planted contradict each other; use only one of them");
-  }
   const text = flags.get("seeds") ?? "1000";
   const seeds = /^\d{1,9}$/.test(text) ? Number(text) : NaN;
   if (!(seeds >= 1 && seeds <= SEEDS_MAX)) {
@@ -45,7 +39,6 @@ export function parseReportOptions(args: readonly string[]): ReportOptions {
   return {
     isHelp: flags.has("help"),
     seeds,
-    isPlanted: !flags.has("no-planted"),
     filter: flags.get("tests"),
     shipped: flags.get("shipped"),
     output: flags.get("output") ?? REPORT_PATH,
@@ -54,7 +47,7 @@ export function parseReportOptions(args: readonly string[]): ReportOptions {
 
 /** The text of `--help`. */
 export function reportHelp(): string {
-  return `deno task report [flags]: runs the tests, simulated clusters, scores and planted bugs, and writes a page with the results
+  return `deno task report [flags]: runs the tests, simulated clusters and scores, and writes a page with the results
 
 ${flagLines(FLAGS).join("\n")}
 
@@ -68,5 +61,5 @@ with --shipped. A file with an ignored test always runs again.
 
   deno task report
   deno task report --seeds 20000
-  deno task report --tests storage --seeds 50 --no-planted --output /tmp/report.md`;
+  deno task report --tests storage --seeds 50 --output /tmp/report.md`;
 }

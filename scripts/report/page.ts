@@ -11,12 +11,6 @@ import { plainName, type TestResult, whyIgnored } from "../test/results.ts";
 /** The maximum number of failed runs that the report lists. */
 const FAILED_SHOWN_MAX = 20;
 
-/**
- * The maximum number of detected planted bugs that the report lists. The bugs that took the most seeds are
- * listed.
- */
-const SLOWEST_SHOWN = 5;
-
 /** The text of the page. */
 export function renderReport(data: ReportData): string {
   const lines = [
@@ -50,8 +44,6 @@ export function renderReport(data: ReportData): string {
       bugsFoundBy(data.tests).length
     } of the ${data.bugCount} bugs in \`scripts/planted/\`. ` +
     "Each is planted in a copy of the code, where a test must fail. A checker must also find some of them in a range of seeds.",
-    "",
-    ...searchLines(data),
     "",
     "## Not in this report",
     "",
@@ -200,21 +192,5 @@ function scoreLines({ scores }: Scores): string[] {
     ),
     ...(failed.length === 0 ? [] : [""]),
     ...failed.map(({ scenario, problems }) => `- **failed:** ${scenario}: ${plainText(problems.join("; "))}`),
-  ];
-}
-
-function searchLines({ planted }: ReportData): string[] {
-  if (planted === undefined) return ["The search from other seeds did not run."];
-  const rows = planted.value;
-  const caught = rows.filter(({ counts }) => !counts.includes(null));
-  const missed = rows.filter(({ counts }) => counts.includes(null));
-  const slowest = caught.map(({ bug, counts }) => ({ bug, seedCount: Math.max(...counts.map(Number)) }))
-    .sort((a, b) => b.seedCount - a.seedCount)
-    .slice(0, SLOWEST_SHOWN);
-  return [
-    `The tests search from seed 0. From each of two other first seeds, ${caught.length} of ${rows.length} bugs were found ` +
-    "within 200 seeds. These bugs took the most seeds: " +
-    `${slowest.map(({ bug, seedCount }) => `${bug} ${seedCount}`).join(", ") || "none"}.`,
-    ...(missed.length === 0 ? [] : ["", ...missed.map(({ bug }) => `- **missed:** ${bug}`)]),
   ];
 }

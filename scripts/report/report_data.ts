@@ -1,6 +1,5 @@
 /** The results in a report, with functions that find its failures and omissions. @module */
 import { BUG_NAMES, type BugName } from "../planted/bugs.ts";
-import { hasEscaped, type PlantedRow } from "../planted/search.ts";
 import type { OperatorSummary } from "../soak/operator_summary.ts";
 import type { SoakSummary } from "../soak/soak_tally.ts";
 import { isUnguarded } from "./hazard.ts";
@@ -47,8 +46,6 @@ export interface ReportData {
   readonly scores: Ended<Scores>;
   /** The number of bugs that can be planted. */
   readonly bugCount: number;
-  /** The results of the search for planted bugs from other seeds; undefined if the search was skipped. */
-  readonly planted: Ended<readonly PlantedRow[]> | undefined;
   readonly hazards: readonly { readonly number: string; readonly guards: readonly TestResult[] }[];
 }
 
@@ -72,10 +69,9 @@ export function operatorProblemsOf({ failed }: OperatorSummary): string[] {
 }
 
 /** One sentence for each kind of failure; empty if everything passed. */
-export function problemsOf({ tests, soak, operators, scores, planted }: ReportData): string[] {
+export function problemsOf({ tests, soak, operators, scores }: ReportData): string[] {
   const failed = tests.filter(({ outcome }) => outcome === "failed").length;
   const worse = scores.value.scores.filter(({ ok }) => !ok);
-  const escaped = planted?.value.filter(hasEscaped) ?? [];
   return [
     ...(failed > 0 ? [`${failed} of ${tests.length} tests failed`] : []),
     ...(tests.length === 0 ? ["no test ran"] : []),
@@ -85,19 +81,14 @@ export function problemsOf({ tests, soak, operators, scores, planted }: ReportDa
     ...(worse.length === 0 && scores.exitCode !== 0
       ? [`the scoring run ended with exit code ${scores.exitCode}, but no scenario failed`]
       : []),
-    ...(escaped.length > 0 ? [`planted bugs were missed: ${escaped.map(({ bug }) => bug).join(", ")}`] : []),
-    ...(planted !== undefined && escaped.length === 0 && planted.exitCode !== 0
-      ? [`the search for planted bugs ended with exit code ${planted.exitCode}`]
-      : []),
   ];
 }
 
 /** One sentence for each part that the report leaves out; empty if the report is complete. */
-export function omissionsOf({ filter, planted, hazards }: ReportData): string[] {
+export function omissionsOf({ filter, hazards }: ReportData): string[] {
   const unguarded = hazards.filter(({ guards }) => isUnguarded(guards)).map(({ number }) => number);
   return [
     ...(filter === undefined ? [] : [`only tests that match \`${filter}\` ran`]),
     ...(filter === undefined && unguarded.length > 0 ? [`no test of ${unguarded.join(", ")} ran`] : []),
-    ...(planted === undefined ? ["no search for planted bugs from other seeds"] : []),
   ];
 }

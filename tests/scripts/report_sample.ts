@@ -83,13 +83,6 @@ export const WELL: ReportData = {
     exitCode: 0,
   },
   bugCount: 2,
-  planted: {
-    value: [
-      { bug: "ack_before_sync", counts: [1, 7], judges: ["kept_writes"] },
-      { bug: "forget_owed", counts: [1, 2], judges: ["kept_writes", "convergence"] },
-    ],
-    exitCode: 0,
-  },
   hazards: [{
     number: "H5",
     guards: [
@@ -155,13 +148,6 @@ export const RED: ReportData = {
         unanswered: 6,
       }],
     },
-    exitCode: 1,
-  },
-  planted: {
-    value: [
-      { bug: "ack_before_sync", counts: [null, 7], judges: ["kept_writes"] },
-      { bug: "forget_owed", counts: [null, null], judges: ["convergence"] },
-    ],
     exitCode: 1,
   },
   hazards: [

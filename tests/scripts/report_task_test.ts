@@ -21,7 +21,7 @@ Deno.test("The report task writes a page about a small run, and prints its path"
   const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
   try {
     const output = join(directory, "report.md");
-    const flags = ["--tests", "tests/base/bytes_test", "--seeds", "1", "--no-planted", "--output", output];
+    const flags = ["--tests", "tests/base/bytes_test", "--seeds", "1", "--output", output];
     const { code, stdout } = await runCommand(Deno.execPath(), [
       "run",
       "-A",
@@ -41,7 +41,7 @@ Deno.test("The report task writes a page about a small run, and prints its path"
     );
     assertMatch(
       page,
-      /^\*\*Incomplete:\*\* only tests that match `tests\/base\/bytes_test` ran; no search for planted bugs from other seeds\.$/m,
+      /^\*\*Incomplete:\*\* only tests that match `tests\/base\/bytes_test` ran\.$/m,
     );
   } finally {
     await Deno.remove(directory, { recursive: true });
@@ -55,7 +55,7 @@ Deno.test("A report that is interrupted begins no further part, and leaves no pa
     await using copy = await PlantedCopy.make([]);
     const endless = 'Deno.test("waits", () => new Promise(() => setInterval(() => {}, 1000)));';
     await Deno.writeTextFile(join(copy.root, "tests/base/endless_test.ts"), endless);
-    const flags = ["--tests", "endless_test", "--seeds", "1", "--no-planted", "--output", output];
+    const flags = ["--tests", "endless_test", "--seeds", "1", "--output", output];
     const child = new Deno.Command(Deno.execPath(), {
       args: ["run", "-A", "--no-check", "scripts/report.ts", ...flags],
       cwd: copy.root,
@@ -108,7 +108,7 @@ for (const { name, soak, operator, said } of FAILED_SEEDS) {
     await Deno.writeTextFile(output, "the old page");
     const { code, stdout, stderr } = await runCommand(Deno.execPath(), [
       ...["run", "-A", "--no-check", "--config", path("deno.json"), path("scripts/report.ts")],
-      ...["--tests", "tests/base/bytes_test", "--seeds", "9", "--no-planted", "--output", output],
+      ...["--tests", "tests/base/bytes_test", "--seeds", "9", "--output", output],
     ]);
     assertStringIncludes(stderr, `${said}no report was written`);
     assertEquals(code, 1);

@@ -2,7 +2,7 @@
  * Tests of `scripts/report.ts` and `scripts/report/`: the page has all results, and failures first.
  * @module
  */
-import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { join } from "@std/path";
 import { guardsOf, parseHazards } from "../../scripts/report/hazard.ts";
 import { KeptStages, type TimedResults } from "../../scripts/report/kept_stages.ts";
@@ -29,7 +29,7 @@ for (const [name, data] of [["report_well.md", WELL], ["report_red.md", RED]] as
 
 const NEW_SHAPE =
   "the structure of the page has changed: write a new page with `deno task report`, or quickly a small one with " +
-  "`deno task report --tests tests/base --seeds 20 --no-planted`";
+  "`deno task report --tests tests/base --seeds 20`";
 
 Deno.test("tests/REPORT.md has the structure that deno task report writes, and names its commit", async () => {
   const page = await Deno.readTextFile(join(ROOT, "tests/REPORT.md"));
@@ -39,18 +39,17 @@ Deno.test("tests/REPORT.md has the structure that deno task report writes, and n
   assertMatch(page, /^\*\*(Passed|Failed):\*\* /m);
 });
 
-Deno.test("A report names failed tests, runs, scores and planted bugs, and parts with a bad exit code", () => {
+Deno.test("A report names failed tests, runs and scores, and parts with a bad exit code", () => {
   assertEquals(problemsOf(WELL), []);
   assertEquals(problemsOf(RED), [
     "1 of 6 tests failed",
     "22 of 2000 simulated runs failed",
     "seeds of the operator failed: 7",
     "1 of 1 scored scenarios failed",
-    "planted bugs were missed: ack_before_sync, forget_owed",
   ]);
-  const broken = (part: "soak" | "scores" | "planted"): string[] =>
+  const broken = (part: "soak" | "scores"): string[] =>
     problemsOf({ ...WELL, [part]: { ...WELL[part]!, exitCode: 3 } });
-  for (const part of ["soak", "scores", "planted"] as const) {
+  for (const part of ["soak", "scores"] as const) {
     assertEquals(broken(part).length, 1, part);
     assertMatch(broken(part)[0]!, /exit code 3/);
   }
@@ -59,15 +58,13 @@ Deno.test("A report names failed tests, runs, scores and planted bugs, and parts
 
 Deno.test("A report lists the parts that it leaves out", () => {
   assertEquals(omissionsOf(WELL), []);
-  assertEquals(omissionsOf({ ...WELL, filter: "storage", planted: undefined }), [
+  assertEquals(omissionsOf({ ...WELL, filter: "storage" }), [
     "only tests that match `storage` ran",
-    "no search for planted bugs from other seeds",
   ]);
   const [hazard] = WELL.hazards;
   const guards = hazard!.guards.slice(1);
   assertEquals(omissionsOf({ ...WELL, hazards: [{ ...hazard!, guards }] }), ["no test of H5 ran"]);
   assertEquals(omissionsOf({ ...WELL, hazards: [{ ...hazard!, guards: [] }] }), ["no test of H5 ran"]);
-  assert(renderReport({ ...WELL, planted: undefined }).includes("The search from other seeds did not run."));
 });
 
 Deno.test("A bug counts as found once, and only if a test that plants it has passed", () => {
@@ -107,7 +104,6 @@ Deno.test("Wrong flags of the report task are refused with the allowed values", 
   assertEquals(parseReportOptions([]), {
     isHelp: false,
     seeds: 1000,
-    isPlanted: true,
     filter: undefined,
     shipped: undefined,
     output: "tests/REPORT.md",
@@ -117,7 +113,6 @@ Deno.test("Wrong flags of the report task are refused with the allowed values", 
     UsageError,
     "--seeds 0: must be a number from 1 to ",
   );
-  assertThrows(() => parseReportOptions(["--planted", "--no-planted"]), UsageError, "use only one of them");
   assertThrows(() => parseReportOptions(["all"]), UsageError, "only flags");
 });
 

@@ -1,7 +1,6 @@
 /** Tests that the report does not repeat what `deno task test --all` has run. @module */
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
-import { SEARCHED_BUGS } from "../../scripts/planted/bugs.ts";
 import type { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
 import { runCommand } from "../harness/processes.ts";
@@ -49,7 +48,7 @@ function longRun({ root }: PlantedCopy, ...more: string[]): [string, ...string[]
 }
 
 function report({ root }: PlantedCopy, build = "same"): [string, ...string[]] {
-  return ["scripts/report.ts", "--no-planted", "--shipped", join(root, "dist", build)];
+  return ["scripts/report.ts", "--shipped", join(root, "dist", build)];
 }
 
 Deno.test(
@@ -95,16 +94,4 @@ Deno.test(unless(WHY_NOT, "The long run keeps no results that end after a change
   await filesRunBy(copy, longRun(copy));
   writeFiles(copy, { "main.ts": printing(WELL.scores.value) });
   assertEquals(await filesRunBy(copy, report(copy)), ["changing"]);
-});
-
-Deno.test("The report searches for planted bugs from other seeds than the tests do", async () => {
-  await using copy = await smallRepository({
-    "scripts/searches.ts": 'import { runPlanted } from "./report/children.ts"; await runPlanted();',
-  });
-  const path = join(copy.root, "scripts/planted/search.ts");
-  const search = 'await using copy = await PlantedCopy.make([bug], ["src"]);';
-  const stub = "console.error(`starts ${starts}`); return { bug, counts: [1], judges: [] };";
-  Deno.writeTextFileSync(path, Deno.readTextFileSync(path).replace(search, stub));
-  const { stderr } = await runScript(copy, ["scripts/searches.ts"]);
-  assertEquals(stderr.match(/starts [\d,]+/g), SEARCHED_BUGS.map(() => "starts 1000,2000"));
 });
