@@ -1,5 +1,5 @@
 /** Simulated clusters whose replicas run this checkout or the previous release. @module */
-import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import type { SourceChange } from "../../scripts/planted/bug.ts";
 import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
@@ -69,11 +69,12 @@ for (const [seed, text] of PINNED) {
   Deno.test(unless(whyNot, `Mixed seed ${seed} fails if the previous release refuses ${text}`), async () => {
     const previous = await previousRelease();
     const scenario = scenarioOfSeed(seed, MIXED);
-    assertEquals((await runScenario(scenario, { releaseOf: () => previous })).findings, []);
+    assertEquals((await runSeed(seed, MIXED)).findings, []);
     const parseRequestLine: Release["parseRequestLine"] = (line) =>
       previous.parseRequestLine(line?.includes(text) ? line.replace('"op":"', '"op":"unknown_') : line);
     const releaseOf = (): Release => ({ ...previous, parseRequestLine });
-    await assertRejects(() => runScenario(scenario, { releaseOf }), TypeError, "cannot decode a request");
+    const { findings } = await runScenario(scenario, { releaseOf });
+    assertMatch(findings.map(({ sentence }) => sentence).join("\n"), /cannot decode a request/);
   });
 }
 
