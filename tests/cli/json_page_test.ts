@@ -324,7 +324,11 @@ Deno.test("JSON.md: the example for a local cluster matches the output", () => {
     port: 7411,
     http: { host: "127.0.0.1", port: 8411 },
   } as Member;
-  const replica = { state: "ready", process: { pid: 4711 }, dataDirectory: "/app/data/r1" } as ReplicaProcess;
+  const replica = {
+    state: "ready",
+    process: { pid: 4711 },
+    dataDirectory: "/home/ada/.local/state/quartet/clusters/5be1c07d9a3f6e42/data/r1",
+  } as ReplicaProcess;
   assertEquals(examples("local"), [{ ok: true, replicas: [localStatus(member, replica, undefined)] }]);
 });
 

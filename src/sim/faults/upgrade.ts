@@ -5,7 +5,6 @@ import { BASE_FORMAT, FORMAT } from "../../protocol/format.ts";
 import type { ConfigurationWatch } from "../configuration_watch.ts";
 import type { Scenario } from "../scenario/scenario.ts";
 import { THIS_RELEASE } from "../world/release.ts";
-import { deliver } from "../world/sim_link.ts";
 import type { SimReplica } from "../world/sim_replica.ts";
 import type { SimWorld } from "../world/sim_world.ts";
 
@@ -51,17 +50,14 @@ export class Upgrade {
     const world = this.#world;
     const { number, value: { content, format = BASE_FORMAT } } = this.#watch.newest;
     world.isUpgraded = true;
-    if (Math.max(format, BASE_FORMAT) === FORMAT || world.queue.nowMs > this.#scenario.phases.faultsMs) {
+    if (format === FORMAT || world.queue.nowMs > this.#scenario.phases.faultsMs) {
       return;
     }
     world.queue.after(RETRY_MS, () => this.#finish());
     if (this.#replicas.some(({ isDown, release }) => !isDown && release !== THIS_RELEASE)) return;
     const ready = this.#replicas.filter(({ isReady, isMember }) => isReady && isMember);
     const id = this.#requestId--;
-    const asked = ready.at(id % ready.length);
-    if (asked === undefined) return;
-    deliver(
-      asked,
+    ready.at(id % ready.length)?.request(
       id,
       { op: "configure", number, content, format: FORMAT },
       {

@@ -42,11 +42,8 @@ export class FormatWatch {
 
 /** The first data format that has this command, or 5 for all earlier ones. */
 function formatFor(command: Command): number {
-  return isBulk(command) ? 6 : 5;
-}
-
-function isBulk(command: Command): boolean {
-  if (command.op === "txn" && command.if.some(isComparison)) return true;
+  const compares = command.op === "txn" && command.if.some(isComparison);
   const parts = command.op === "txn" ? [...command.then, ...command.else] : [command];
-  return parts.some(({ op }) => op === "put_many" || op === "delete_range");
+  const isBulk = parts.some(({ op }) => op === "put_many" || op === "delete_range");
+  return compares || isBulk ? 6 : 5;
 }
