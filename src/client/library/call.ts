@@ -61,7 +61,7 @@ export type Answer = Result<Reply | Found | Eventual, Failure>;
 
 /**
  * How much of the answer the caller of a get needs: the value, the value and its version, or the whole answer with
- * its receipt. A get that needs no receipt may share a `get_many`, and is then answered with a `Found`.
+ * its receipt. A get that shares a `get_many` is answered with a `Found`.
  */
 export type Need = "value" | "version" | "answer";
 

@@ -14,7 +14,6 @@ import { BASE_FORMAT, FORMAT } from "../../protocol/format.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Message } from "../../messages/envelope.ts";
 import type { ConfigurationReport } from "../../messages/heartbeat.ts";
-import { REPLICA_PROTOCOL_VERSION } from "../../protocol/protocol_version.ts";
 import type { Core } from "../core/core.ts";
 import type { Effect } from "../core/event.ts";
 import type { Reports } from "./reports.ts";
@@ -114,7 +113,7 @@ export class DataFormat {
     if ((this.#stored.get(peer) ?? UNNAMED_FORMAT) >= config.format) return false;
     if (isLog) return true;
     // A release that knows the format refuses a forwarded request by itself until it has stored that format.
-    return config.format > BASE_FORMAT && peers.olderThan(REPLICA_PROTOCOL_VERSION).includes(peer);
+    return config.format > BASE_FORMAT && peers.older().includes(peer);
   }
 
   #raise(format: number): void {
