@@ -14,14 +14,18 @@ export function fullTestStage(
 ): TestStage {
   Deno.env.set("QUARTET_FULL", "1");
   const { shipped } = options;
-  const program = shipped && createHash("sha256").update(Deno.readFileSync(shipped)).digest("hex");
-  // These variables can change what a test runs, or what it accepts.
+  const program = shipped && hashOf(Deno.readFileSync(shipped));
+  // These variables can change what a test runs, or what it accepts. Keep only their hash, because one may be a secret.
   const variables = Object.entries(Deno.env.toObject())
     .filter(([name]) => name.startsWith("QUARTET_") || name === "UPDATE");
   return {
     name: "tests",
-    inputs: [filter, program, variables.sort()],
+    inputs: [filter, program, hashOf(JSON.stringify(variables.sort()))],
     paths: selection.paths,
     run: (paths, onBatch) => runTests({ ...selection, paths }, { ...options, onBatch }),
   };
+}
+
+function hashOf(content: string | Uint8Array): string {
+  return createHash("sha256").update(content).digest("hex");
 }

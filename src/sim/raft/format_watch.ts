@@ -2,7 +2,7 @@
 import type { Command } from "../../messages/command.ts";
 import { FORMAT } from "../../protocol/format.ts";
 import { isComparison } from "../../protocol/request.ts";
-import { decodeStored, formatOf } from "../../replica/configuration/stored.ts";
+import { decodeStored } from "../../replica/configuration/stored.ts";
 import type { Effect, Event } from "../../replica/core/event.ts";
 import { decodeLogRecord } from "../../replica/strong/state/log_record.ts";
 import type { Report } from "./stored_group.ts";
@@ -19,7 +19,10 @@ export class FormatWatch {
   }
 
   onEvent(event: Event): void {
-    if (event.kind === "kept" && event.isKept) this.#format = formatOf(decodeStored(this.#writing!)!);
+    if (event.kind !== "kept" || !event.isKept) return;
+    // Do not use `formatOf`, which would raise the format of a replica of the previous release to the base.
+    const { format = 5, vote } = decodeStored(this.#writing!)!;
+    this.#format = Math.max(format, vote.chosen.value.format ?? 5);
   }
 
   onEffect(effect: Effect): void {
