@@ -42,6 +42,7 @@ export function refuseSiblings(key: WireKey, siblings: readonly Pick<Sibling, "v
 export function readingIn(key: WireKey, answer: Answer): Reading {
   if (isMissing(answer)) return readingOf(key, answer.failure);
   const reply = orThrow(answer);
+  if (reply.kind === "found" && reply.value === undefined) return readingOf(key, reply);
   if (reply.kind === "found") return { key, value: reply.value, version: reply.version };
   const { value, siblings, receipt } = expected("value", answer);
   return { ...readingOf(key, receipt), value, ...(siblings && { siblings }) };
