@@ -1,6 +1,6 @@
 /** The open data directory of a replica. @module */
 import { writesForLost } from "../placement/lost_keys.ts";
-import { findCopy } from "../replica/birth_file.ts";
+import { BirthFile } from "../replica/birth_file.ts";
 import { readHistories } from "../replica/history_file.ts";
 import { mergeOf } from "../replica/merge.ts";
 import { type Leaves, leavesOf } from "../replica/merkle/leaves.ts";
@@ -24,13 +24,14 @@ export class OpenStore {
   readonly leaves: Leaves;
   readonly epoch: string;
   readonly formerEpochs: readonly string[];
+  readonly birth: BirthFile;
   readonly copiedMs: number | undefined;
   readonly savedHistories: Map<string, SavedHistory>;
 
   private constructor(
-    { disk, engine, leaves, epoch, formerEpochs, copiedMs, savedHistories }: Pick<
+    { disk, engine, leaves, epoch, formerEpochs, birth, copiedMs, savedHistories }: Pick<
       OpenStore,
-      "disk" | "engine" | "leaves" | "epoch" | "formerEpochs" | "copiedMs" | "savedHistories"
+      "disk" | "engine" | "leaves" | "epoch" | "formerEpochs" | "birth" | "copiedMs" | "savedHistories"
     >,
   ) {
     this.disk = disk;
@@ -38,6 +39,7 @@ export class OpenStore {
     this.leaves = leaves;
     this.epoch = epoch;
     this.formerEpochs = formerEpochs;
+    this.birth = birth;
     this.copiedMs = copiedMs;
     this.savedHistories = savedHistories;
   }
@@ -77,14 +79,15 @@ export class OpenStore {
         entropy,
         halt: options.halt,
       });
-      const copiedMs = await findCopy(disk, engine.reader);
+      const birth = new BirthFile(disk, engine);
+      const copiedMs = await birth.renew();
       // From now on, wait for a free file descriptor without a time limit. During startup such a wait could
       // last forever, because there are no connections yet that could close and free a descriptor.
       disk.onShortage = (cause) =>
         log.write("warn", "the store is waiting to open a file; raise the limit on open files (ulimit -n)", {
           reason: reasonOf(cause),
         });
-      return new OpenStore({ disk, engine, leaves, epoch, formerEpochs, copiedMs, savedHistories });
+      return new OpenStore({ disk, engine, leaves, epoch, formerEpochs, birth, copiedMs, savedHistories });
     } catch (cause) {
       disk.close();
       throw cause;

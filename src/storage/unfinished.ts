@@ -9,6 +9,7 @@ const NAMES: ReadonlySet<string> = new Set([
   "identity.copy.tmp",
   "configuration.json.tmp",
   "manifest.tmp",
+  "birth.tmp",
   "segment.tmp",
   "trial.tmp",
 ]);

@@ -1,6 +1,9 @@
 /** `--restore` and `--rebuild` on real directories (H32). @module */
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { join } from "@std/path";
 import { StartError } from "../../../src/cli/local/replica_process.ts";
+import { BIRTH_FILE } from "../../../src/replica/directory/lineage.ts";
+import { unless, WHY_NOT_LINUX } from "../../harness/abilities.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest, runCommand } from "../../harness/processes.ts";
@@ -87,5 +90,19 @@ clusterTest(
     assert((await Deno.lstat(link)).isSymlink);
     const [old] = [...Deno.readDirSync(volume)].filter(({ name }) => name.startsWith("old-"));
     assert((await Deno.stat(`${volume}/${old!.name}/manifest`)).isFile);
+  },
+);
+
+clusterTest(
+  unless(WHY_NOT_LINUX, "H32: a copy of a running replica that is written over its directory is noticed"),
+  { replicas: 3, keyspaces: KEYSPACES, settings: PATIENT },
+  async (cluster) => {
+    const r3 = cluster.dataDirectory("r3");
+    const birth = await Deno.readFile(join(r3, BIRTH_FILE));
+    for (const id of ["r1", "r3"]) await cluster.stop(id);
+    await Deno.writeFile(join(r3, BIRTH_FILE), birth);
+    await cluster.start("r3");
+    using client = new ClusterClient(cluster);
+    assertStringIncludes((await client.status("r3")).reason ?? "", `remove the file "${BIRTH_FILE}"`);
   },
 );

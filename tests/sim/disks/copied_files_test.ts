@@ -1,6 +1,8 @@
 /** A directory whose files are copies counts and votes only when it has heard every peer (H32). @module */
-import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertNotEquals, assertStringIncludes } from "@std/assert";
+import { decodeText } from "../../../src/base/bytes.ts";
 import type { Request } from "../../../src/protocol/request.ts";
+import { RENEWAL_MS } from "../../../src/replica/birth_file.ts";
 import { BIRTH_FILE } from "../../../src/replica/directory/lineage.ts";
 import type { Health } from "../../../src/view/health.ts";
 import { inLab } from "../../harness/lab.ts";
@@ -64,6 +66,25 @@ test(
     assertEquals(await served(lab, r3), []);
     await restart(lab, r1);
     assertEquals(await served(lab, r3), ALL);
+  },
+);
+
+/** The file that a copy of the directory would have now. */
+function birthOf({ replica }: Machine): string {
+  return decodeText(replica.disk.peek(BIRTH_FILE));
+}
+
+test(
+  "H32: a replica that writes outdates each copy within a minute, and at a clean stop",
+  async (lab, [r1, , r3]) => {
+    const first = birthOf(r3);
+    assertEquals(await served(lab, r1), ALL);
+    await lab.pause(RENEWAL_MS);
+    const second = birthOf(r3);
+    assertNotEquals(second, first);
+    r3.replica.stop(() => {});
+    await lab.pause(2000);
+    assertNotEquals(birthOf(r3), second);
   },
 );
 
