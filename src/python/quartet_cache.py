@@ -93,8 +93,11 @@ class QuartetCache(BaseCache):  # type: ignore
         except QuartetError as error:
             if error.code != "too_large":
                 raise
+            # Return False only if the key is taken. Otherwise Django would try 10,000 other keys for a new session.
+            if self.kv.txn(if_=[{"key": key, "exists": True}]).succeeded:
+                return False
             _report_too_large(error)
-            return False
+            return True
 
     def touch(self, key: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None) -> bool:
         ttl = self._ttl(timeout)

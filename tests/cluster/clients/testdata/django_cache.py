@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 from http import HTTPStatus
 from http.client import HTTPConnection
+from unittest import mock
 
 import django
 import pytest
@@ -161,9 +162,19 @@ def test_a_value_that_is_too_large_leaves_no_old_one(cache, caplog, large):
     cache.set("a", large)
     assert "was not cached" in caplog.text
     assert cache.set_many({"b": 1, "c": large, "d": 2}) == ["c"]
-    assert not cache.add("a", large) and not cache.add("b", large)
+    assert cache.add("a", large) and not cache.add("b", large)
     assert cache.get_or_set("a", large) == large
     assert cache.get_many("abcd") == {"b": 1, "d": 2}
+
+
+def test_a_new_session_that_is_too_large_is_dropped_with_one_warning(cache, caplog):
+    from django.contrib.sessions.backends.cache import SessionStore
+
+    session = SessionStore()
+    session["upload"] = "x" * 2**20
+    with mock.patch.object(session, "_get_new_session_key", side_effect=["firstkey1"]):
+        session.save()
+    assert (caplog.text.count("was not cached"), "upload" in SessionStore("firstkey1")) == (1, False)
 
 
 def test_a_session_that_outgrows_the_cache_is_read_from_the_database(cache):
