@@ -114,3 +114,23 @@ Deno.test("The manual's leader runs again after an outage has failed its write, 
   cluster.fault({ kind: "pause", replicas: ["r2", "r3"], forMs: 15_000 });
   await ended;
 });
+
+Deno.test("The manual's leader keeps its lock after `work` has returned, until the signal aborts", async () => {
+  await using cluster = await SimCluster.start({
+    replicas: 1,
+    keyspace: { main: { keys: "text", mode: "strong" } },
+  });
+  const kv = await cluster.connect();
+  const signals: AbortSignal[] = [];
+  const stop = new AbortController();
+  const ended = recipe("lead", kv, "recipes")(
+    "scheduler",
+    (signal: AbortSignal) => signals.push(signal),
+    stop.signal,
+  );
+  await cluster.advance(1000);
+  assertEquals([signals.length, signals[0]!.aborted, await kv.tryLock("scheduler")], [1, false, undefined]);
+  stop.abort();
+  await ended;
+  assertEquals(await kv.count("lock/"), 0);
+});
