@@ -293,3 +293,17 @@ Deno.test("Many changes come in short lines, from each of which a client can res
     { keys: "e", next: events[2]!.next },
   ]);
 });
+
+Deno.test("A watch takes the level LINEARIZABLE only with after=0, and only in a strong keyspace", async () => {
+  const http = new StagedApi({
+    others: { ledger: { mode: "strong", keys: "text" }, items: { keys: "text" } },
+  });
+  http.stage.tick(1000);
+  const statusOf = async (keyspace: string, query: string): Promise<number> =>
+    (await http.answer("GET", `/v1/keyspaces/${keyspace}/watch?${query}`)).status;
+  assertEquals(await statusOf("ledger", "after=0&level=LINEARIZABLE"), 200);
+  assertEquals(await statusOf("items", "after=0&level=LINEARIZABLE"), 400);
+  for (const query of ["level=LINEARIZABLE", "after=0&level=ONE"]) {
+    assertEquals(await statusOf("ledger", query), 400, query);
+  }
+});

@@ -32,11 +32,20 @@ export function textOf(key: WireKey, answer: Answer): string | undefined {
 
 /** Throws `conflict` if the siblings have different values. */
 export function refuseSiblings(key: WireKey, siblings: readonly Pick<Sibling, "value">[] | undefined): void {
+  const error = siblingsError(key, siblings);
+  if (error !== undefined) throw error;
+}
+
+/** The `conflict` for siblings with different values; undefined for others. */
+export function siblingsError(
+  key: WireKey,
+  siblings: readonly Pick<Sibling, "value">[] | undefined,
+): QuartetError | undefined {
   const count = valueCountOf(siblings);
-  if (count <= 1) return;
+  if (count <= 1) return undefined;
   const message = `key ${JSON.stringify(key)} has ${count} different values as siblings; ` +
     "read them with entry, or merge them with resolve";
-  throw new QuartetError({ code: "conflict", message });
+  return new QuartetError({ code: "conflict", message });
 }
 
 export function readingIn(key: WireKey, answer: Answer): Reading {

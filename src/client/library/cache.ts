@@ -5,7 +5,7 @@ import type { Failure } from "../../protocol/failure.ts";
 import type { Change, Sibling } from "../../protocol/reply.ts";
 import { wallMsOf } from "../../versions/stamp.ts";
 import { pause } from "../clock.ts";
-import { type WatchBatch, watchKeys } from "../watch.ts";
+import { latestRevision, type WatchBatch, watchKeys, type WatchPorts } from "../watch.ts";
 import { refuseSiblings } from "./answers.ts";
 import { aborted, CLOSED, type Limits } from "./call.ts";
 import type { Calls } from "./calls.ts";
@@ -27,10 +27,10 @@ type Entries = Map<string, readonly Cached[]>;
 const CACHES = new WeakMap<Calls, Map<string, Cache>>();
 
 /** Starts a cache, unless the client has it already. So a program that asks again and again leaves only one watch. */
-export function cacheOf(calls: Calls, keyspace: string | undefined, prefix: string): Cache {
+export function cacheOf(calls: Calls, keyspace: string | undefined, prefix: string, limits: Limits): Cache {
   const caches = CACHES.get(calls) ?? new Map<string, Cache>();
   const name = JSON.stringify([keyspace, prefix]);
-  if (!caches.has(name)) caches.set(name, new Cache(calls, keyspace, prefix));
+  if (!caches.has(name)) caches.set(name, new Cache(calls, keyspace, prefix, limits));
   CACHES.set(calls, caches);
   return caches.get(name)!;
 }
@@ -47,10 +47,12 @@ class Cache implements ReadonlyMap<string, string> {
   /** The replicas' wall clock minus the client's monotonic clock. It is read only if some value has a TTL. */
   #offsetMs: number | undefined;
 
-  constructor(calls: Calls, keyspace: string | undefined, prefix: string) {
+  constructor(calls: Calls, keyspace: string | undefined, prefix: string, limits: Limits) {
     // Take a coordinator apart from the program's calls, like any watch.
     this.#calls = calls.apart();
-    this.#follow(keyspace, prefix);
+    // Leave half of the time for loading a copy that may be stale, in case no majority answers.
+    const halved = { ...limits, timeoutMs: Math.ceil(limits.timeoutMs / 2), signal: undefined };
+    this.#follow(keyspace, prefix, async (request) => (await calls.send(request, halved)).result);
   }
 
   /** Waits for the first load. Throws `QuartetError`. */
@@ -130,13 +132,14 @@ class Cache implements ReadonlyMap<string, string> {
     return values.filter(({ expires_ms = Infinity }) => expires_ms > wallMs);
   }
 
-  /** Watches until the client is closed. */
-  async #follow(keyspace: string | undefined, prefix: string): Promise<void> {
+  /** Watches until the client is closed. `askLeader` sends the read that says how new a load must be. */
+  async #follow(keyspace: string | undefined, prefix: string, askLeader: WatchPorts["ask"]): Promise<void> {
     const { closed: signal, clock } = this.#calls;
     const ports = { ...watchPorts(this.#calls), onFailure: (failure: Failure) => this.#failure = failure };
     const options = { keyspace, prefix: prefix || undefined, after: FIRST_CURSOR, waitMs: WAIT_MS, signal };
     while (!signal.aborted) {
-      const batches = watchKeys(ports, options);
+      const latest = await latestRevision(askLeader, keyspace);
+      const batches = watchKeys(ports, { ...options, stateRevision: latest.ok ? latest.value : undefined });
       let entries: Entries = new Map();
       let next = await batches.next();
       for (; !next.done; next = await batches.next()) {

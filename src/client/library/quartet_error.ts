@@ -7,7 +7,7 @@ import type { OperationResult, Sibling } from "../../protocol/reply.ts";
 
 /** The result of one operation of a batch. `version` is absent for deletes and increments. */
 export interface BatchResult extends OperationResult {
-  /** For a get of a key with several values: all its versions. `value` is the newest. */
+  /** For a get that has failed because its key has several values: all its versions. */
   readonly siblings?: readonly Sibling[];
   /** Set if this operation failed; occurs only in the `results` of the error of a batch. */
   readonly error?: QuartetError;

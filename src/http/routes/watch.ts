@@ -1,7 +1,9 @@
 /** `/v1/keyspaces/{keyspace}/watch`: the changes of keys as an event stream, for `EventSource`. @module */
 import { ok, type Result } from "../../base/failure.ts";
-import { watchKeys, type WatchOptions } from "../../client/watch.ts";
+import { latestRevision, watchKeys, type WatchOptions } from "../../client/watch.ts";
+import { FIRST_CURSOR } from "../../protocol/cursor.ts";
 import type { Failure } from "../../protocol/failure.ts";
+import { wrongField } from "../../protocol/fields.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { type JsonParts, withShared } from "../../transport/codec/shared_json.ts";
 import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
@@ -61,11 +63,19 @@ export function watchRoutes({ ask }: Pick<Backend, "ask">): Route[] {
     answer: async (request, { keyspace = "" }): Promise<HttpResponse> => {
       const fields = readFields(request, { fields: WATCH_FIELDS, body: ["json"] });
       if (!fields.ok) return fields.failure;
-      const given = Object.fromEntries(fields.value);
+      const { level, ...given } = Object.fromEntries(fields.value);
       const after = request.headers.get("last-event-id") ?? given.after;
       const parsed = parseStrictRequest({ op: "watch", keyspace, ...given, after, wait_ms: 0 });
       if (!parsed.ok) return errorResponse(parsed.failure);
       if (parsed.value.op !== "watch") return replyResponse(await ask(parsed.value));
+      const takesLevel = level === "LINEARIZABLE" && String(given.after) === FIRST_CURSOR;
+      if (level !== undefined && !takesLevel) {
+        return errorResponse(wrongField("level", level, "LINEARIZABLE, with after=0"));
+      }
+      const latest = takesLevel && parsed.value.after === FIRST_CURSOR
+        ? await latestRevision(ask, keyspace)
+        : ok(undefined);
+      if (!latest.ok) return errorResponse(latest.failure);
       // The first watch request is sent before the stream begins. An invalid request then gets an HTTP
       // error, which stops an `EventSource` from repeating it.
       const { key, prefix } = parsed.value;
@@ -73,7 +83,7 @@ export function watchRoutes({ ask }: Pick<Backend, "ask">): Route[] {
       if (!first.ok && first.failure.code !== "compacted") return errorResponse(first.failure);
       const begin = parsed.value.after ??
         (first.ok && first.value.kind === "changes" ? first.value.changes.next : undefined);
-      const options = { keyspace, key, prefix, after: begin };
+      const options = { keyspace, key, prefix, after: begin, stateRevision: latest.value };
       return {
         ...EVENT_STREAM,
         body: "",

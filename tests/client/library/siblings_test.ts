@@ -19,8 +19,13 @@ Deno.test("A get of several values fails with conflict, also if it shares a requ
     ]);
     assertEquals([alone.code, shared.code, other], ["conflict", "conflict", "tea"]);
   }
-  const results = await kv.batch([{ op: "get", key: "ann" }, { op: "get", key: "bob" }]);
-  assertEquals(results.map(({ siblings }) => siblings?.length), [2, undefined]);
+  const batch = (): Promise<unknown> => kv.batch([{ op: "get", key: "ann" }, { op: "get", key: "bob" }]);
+  const { code, definite, results } = await assertRejects(batch, QuartetError, "entry");
+  assertEquals([code, definite], ["conflict", true]);
+  assertEquals(
+    results!.map(({ value, siblings, error }) => [value, siblings?.length, error?.code]),
+    [[undefined, 2, "conflict"], ["tea", undefined, undefined]],
+  );
 });
 
 Deno.test("A get returns a value whose siblings are equal to it, or deleted", async () => {

@@ -47,6 +47,30 @@ Deno.test({
   },
 });
 
+clusterTest(
+  requiredInCi(
+    WHY_NOT,
+    "A new cache of quartet.py is current beside a cut-off replica, and loads without a majority",
+  ),
+  { replicas: 3, http: true, keyspaces: keyspacesWith(3), top: { faults: true } },
+  async (cluster) => {
+    const env = await installClient(cluster);
+    const cached = async (): Promise<string> => {
+      const program =
+        "import sys, quartet; print(quartet.Client(sys.argv[1:], 'ledger', timeout=20).cache()['pay'])";
+      const { stdout, stderr } = await runCommand("python3", ["-c", program, ...urlsOf(cluster)], "", env);
+      return stdout + stderr;
+    };
+    await cluster.expectExit("--keyspace ledger put pay on");
+    await cluster.expectExit("wait converged");
+    await cluster.expectExit("fault isolate r1");
+    await cluster.expectExit("--keyspace ledger --coordinator r2 put pay off");
+    assertEquals(await cached(), "off\n");
+    for (const id of ["r2", "r3"]) await cluster.kill9(id);
+    assertEquals(await cached(), "on\n");
+  },
+);
+
 /** What `failover.py` has done so far. */
 interface Progress {
   readonly counts: readonly number[];

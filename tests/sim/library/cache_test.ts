@@ -1,5 +1,6 @@
 /** Tests of `src/client/library/cache.ts`. @module */
 import { assert, assertEquals, assertRejects, assertStrictEquals, assertThrows } from "@std/assert";
+import type { KvClient } from "../../../src/client/library/kv_client.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 
@@ -20,6 +21,35 @@ Deno.test("A cache is loaded when it resolves, follows puts and deletes, and end
   assertEquals([flags.size, flags.has("flag/a"), flags.get("flag/b")], [1, false, ""]);
   kv.close();
   assertThrows(() => flags.get("flag/b"), QuartetError, "closed");
+});
+
+const THREE = { replicas: 3, keyspace: { main: SETUP.keyspace.main } };
+
+Deno.test("A new cache has every acknowledged write, also beside a replica that lags or is cut off", async () => {
+  await using cluster = await SimCluster.start(THREE);
+  // Each client begins at a random replica.
+  const connectSome = (): Promise<KvClient[]> =>
+    Promise.all(Array.from({ length: 6 }, () => cluster.connect()));
+  const assertLoaded = async (kv: KvClient, value: string): Promise<void> => {
+    await cluster.put("flag/pay", value, { through: "r2" });
+    assertEquals((await kv.cache("flag/", { timeout_ms: 1000 })).get("flag/pay"), value);
+  };
+  for (const [at, kv] of (await connectSome()).entries()) await assertLoaded(kv, `lags ${at}`);
+  const clients = await connectSome();
+  cluster.partition(["r1"]);
+  await cluster.advance(3000);
+  for (const [at, kv] of clients.entries()) await assertLoaded(kv, `cut off ${at}`);
+});
+
+Deno.test("Without a majority, a new cache loads the last known values within its time limit", async () => {
+  await using cluster = await SimCluster.start(THREE);
+  await cluster.put("flag/pay", "on");
+  await cluster.advance(1000);
+  cluster.fault({ kind: "kill", replicas: ["r2", "r3"], forMs: 60_000 });
+  for (const timeout_ms of [undefined, 300]) {
+    const kv = await cluster.connect();
+    assertEquals((await kv.cache("flag/", { timeout_ms })).get("flag/pay"), "on");
+  }
 });
 
 Deno.test("While its watch starts over, a cache never shows a part of the keys", async () => {
