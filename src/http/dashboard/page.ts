@@ -19,6 +19,7 @@ import faults from "./page/faults.js" with { type: "text" };
 import form from "./page/form.js" with { type: "text" };
 import key from "./page/key.js" with { type: "text" };
 import keys from "./page/keys.js" with { type: "text" };
+import login from "./page/login.js" with { type: "text" };
 import outcomes from "./page/outcomes.js" with { type: "text" };
 import receipt from "./page/receipt.js" with { type: "text" };
 import requests from "./page/requests.js" with { type: "text" };
@@ -48,6 +49,7 @@ const MODULES: readonly string[] = [
   keys,
   form,
   tabs,
+  login,
   screen,
   start,
 ];
@@ -58,11 +60,13 @@ function joinModules(modules: readonly string[]): string {
   return `"use strict";\n${texts.join("\n")}`;
 }
 
-/** The HTTP response that contains the dashboard page. */
-export const DASHBOARD_PAGE: HttpResponse = htmlResponse({
-  title: "quartet",
-  style: pictures + look + style,
-  script: joinModules(MODULES),
-  body: `<div id="root"></div>
+/** The HTTP response that contains the dashboard page. The page of a private local cluster has other advice for the login. */
+export function dashboardPage({ isPrivate }: { readonly isPrivate: boolean }): HttpResponse {
+  return htmlResponse({
+    title: "quartet",
+    style: pictures + look + style,
+    script: joinModules(MODULES),
+    body: `<div id="root"${isPrivate ? " data-private" : ""}></div>
 <noscript>This page needs JavaScript. <code>quartet client status</code> shows the same status.</noscript>`,
-});
+  });
+}

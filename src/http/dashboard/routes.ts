@@ -30,7 +30,7 @@ import {
 import { readFields } from "../server/fields.ts";
 import { ClusterView } from "./cluster_view.ts";
 import { copiesOfKey, copiesPage, livePage, MEMBER_MS, VALUE_CHARS_LISTED } from "./compare_copies.ts";
-import { DASHBOARD_PAGE } from "./page.ts";
+import { dashboardPage } from "./page.ts";
 
 const COMPARISON_MS = 10_000;
 
@@ -60,6 +60,8 @@ const FAULT_RULES = { fields: [{ name: "fault" }, { name: "for_ms" }], body: ["j
 /** The routes of the dashboard. */
 export function dashboardRoutes(backend: Backend): Route[] {
   const view = new ClusterView(backend, () => performance.now());
+  // Build the page on demand, because each token has routes of its own, which never serve it.
+  let page: HttpResponse | undefined;
   const faultErrors = responsesWith("Faults", [400, 404, 413, 415, 503, 504], {
     400: "the request is invalid, or the configuration does not allow faults",
     404: "the cluster has no such replica",
@@ -79,7 +81,7 @@ export function dashboardRoutes(backend: Backend): Route[] {
           ...responsesOf({ 404: "Error" }, { 404: "`Accept` does not include `text/html`" }),
         },
       },
-      answer: () => DASHBOARD_PAGE,
+      answer: () => page ??= dashboardPage({ isPrivate: backend.portSecret !== undefined }),
     },
     {
       method: "GET",

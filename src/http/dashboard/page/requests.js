@@ -40,8 +40,8 @@ export async function ask(method, target, { body, headers: more, timeoutMs = 10_
     if (json.now_ms !== undefined) state.clockLeadMs = json.now_ms - Date.now();
     const isLocked = response.status === 401 || (response.status === 403 && target === "/v1/cluster");
     if (isLocked && state.login === undefined && secret === sessionStorage.getItem(SECRET)) {
-      const problem = secret === null ? "" : "This is neither the secret nor a token with the right monitor.";
-      update({ login: { text: "", problem }, view: undefined, page: undefined, copies: "", tables: [] });
+      const login = { text: "", isRefused: secret !== null };
+      update({ login, view: undefined, page: undefined, copies: "", tables: [] });
       document.getElementById("secret")?.focus();
     }
     return response.ok ? { json } : { error: json.error ?? { code: response.status, message: "no reason" } };

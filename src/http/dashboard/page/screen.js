@@ -2,11 +2,12 @@
 /** @import { ClusterState } from "../cluster_view.ts" */
 /** @import { Markup } from "../../../view/pictures/markup.ts" */
 import { h } from "../../../view/pictures/markup.ts";
-import { form, readable } from "./controls.js";
+import { readable } from "./controls.js";
 import { faultControls } from "./faults.js";
 import { requestForm } from "./form.js";
 import { keyTable } from "./keys.js";
-import { state, update } from "./state.js";
+import { loginForm } from "./login.js";
+import { state } from "./state.js";
 import { tabs } from "./tabs.js";
 
 const LOOKS = { healthy: "good", degraded: "notable", failing: "bad", unknown: "notable" };
@@ -62,30 +63,6 @@ function header(view) {
       { "aria-label": "Other pages" },
       Object.entries(PAGES).map(([text, href]) => h("a", { href }, text)),
     ),
-  );
-}
-
-/** @type {(login: { text: string, problem: string }, logIn: (secret: string) => void) => Markup} */
-function loginForm({ text, problem }, logIn) {
-  const field = h("input", {
-    id: "secret",
-    type: "password",
-    autocomplete: "off",
-    required: true,
-    value: text,
-    oninput: ({ target }) => update({ login: { text: target.value, problem } }),
-  });
-  return h(
-    "section.login",
-    {},
-    h("h3", {}, "This cluster needs a token"),
-    h(
-      "p.note",
-      {},
-      "Enter a token with the right monitor, or the secret. The page keeps it until you close the tab.",
-    ),
-    form("form.row", () => logIn(text), h("label", {}, "Token", field), h("button.primary", {}, "Continue")),
-    h("p.bad", { role: "alert" }, problem),
   );
 }
 

@@ -22,8 +22,8 @@ export const state = {
   view: /** @type {ClusterState | undefined} */ (undefined),
   /** Why `view` is out of date; empty if it is not. */
   silence: "",
-  /** Set while the page asks for the secret. */
-  login: /** @type {{ text: string, problem: string } | undefined} */ (undefined),
+  /** Set while the page asks for the secret. `isRefused` is set if the replica has refused the last one. */
+  login: /** @type {{ text: string, isRefused: boolean } | undefined} */ (undefined),
   /** The replica that the buttons for faults apply to. */
   replica: "",
   faultMs: 60_000,
