@@ -425,7 +425,7 @@ dashboardTest("Put and Delete do not replace a change that the form has not show
     await press(page, "Put");
     await sees(page, "#receipt", "Nothing was written: the key has changed");
     assertEquals((await beside(page, "GET", path)).value, "third");
-    await press(page, "Put");
+    await press(page, "Put anyway");
     await sees(page, "#receipt", /: ok/);
     assertEquals((await beside(page, "GET", path)).value, "second, edited");
 
@@ -442,7 +442,7 @@ dashboardTest("Put and Delete do not replace a change that the form has not show
     await beside(page, "PUT", path, { value: "kept", ttl: "1ms" });
     await press(page, "Put");
     await sees(page, "#receipt", "Nothing was written: the key has expired");
-    await press(page, "Put");
+    await press(page, "Put anyway");
     await sees(page, "#receipt", /: ok/);
     assertEquals((await beside(page, "GET", path)).value, "kept");
   }
@@ -452,11 +452,21 @@ dashboardTest("Put and Delete do not replace a change that the form has not show
     await beside(page, "PUT", "ledger/k", { value: route.request().method() });
     await route.continue();
   });
-  for (const name of ["Put", "Delete", "Put"]) {
-    await Promise.all([page.waitForResponse(/ledger\/keys\?/), press(page, name)]);
-    await sees(page, "#receipt", /: conflict/);
+  for (const name of ["Put", "Delete"]) {
+    await append(page, "!");
+    await press(page, "Discard the edit");
+    await press(page, name);
+    await sees(page, "#receipt", new RegExp(`^${name} .*Nothing was written: the key has changed`));
     await showsValue(page, name.toUpperCase());
+    await assertRefused(page, "ledger/k", [name.toUpperCase()], () => press(page, name));
   }
+
+  // An edit that begins from the new value may replace it.
+  await page.unrouteAll();
+  await append(page, "!");
+  await press(page, "Put");
+  await sees(page, "#receipt", /: ok/);
+  assertEquals(await storedValues(page, "ledger/k"), ["DELETE!"]);
 });
 
 dashboardTest(
@@ -493,6 +503,8 @@ dashboardTest(
     await press(page, "k in items");
     await press(page, "Put");
     await sees(page, "#receipt", "Nothing was written: the key has changed");
+    await press(page, "Put anyway");
+    await sees(page, "#receipt", /: ok/);
 
     // An edit that was stored no longer counts as unsaved, whether its key is open or not.
     for (const move of [() => press(page, "Get"), () => page.getByLabel("Keyspace").selectOption("ledger")]) {
@@ -552,13 +564,182 @@ dashboardTest("Writes that are pressed while another one waits are sent in order
 
     // The delete keeps its key, although another one is open when its turn comes.
     release = await holdBack(page, /keys\?key=/);
-    await press(page, "Put");
+    await press(page, "Put anyway");
     await press(page, "Delete");
     await field(page, "Key").fill("other");
     release();
     const ofKey = (await outcomesIn(page, ".request")).filter((text) => text.includes(keyspace));
     assertEquals(ofKey, [`Delete of "k" in ${keyspace}: ok`]);
     assertEquals(await stored(), undefined);
+  }
+});
+
+const THREE_KINDS = {
+  replicas: 1,
+  keyspaces: { items: KEYSPACES.items, ledger: KEYSPACES.ledger, carts: { keys: "text", siblings: true } },
+  settings: PATIENT,
+};
+
+/** The stored values of a key, in alphabetical order. */
+async function storedValues(page: Page, path: string): Promise<string[]> {
+  const answer = await beside(page, "GET", path);
+  const versions: { value?: string }[] = answer.siblings ?? [answer];
+  return versions.flatMap(({ value }) => value ?? []).sort();
+}
+
+/** Opens a key in the form, after storing `value` in it if one is given. */
+async function openKey(page: Page, path: string, value?: string): Promise<void> {
+  const [keyspace, key] = path.split("/");
+  if (value !== undefined) await beside(page, "PUT", path, { value });
+  await page.getByLabel("Keyspace").selectOption(keyspace!);
+  await field(page, "Key").fill(key!);
+  await sees(page, ".copies", value ?? "no such key");
+}
+
+/** Fails unless `act` ends in a refusal, and leaves these values in the key. */
+async function assertRefused(page: Page, path: string, values: string[], act: () => Promise<void>): Promise<void> {
+  await act();
+  assertMatch((await outcomesIn(page, ".request"))[0]!, /Nothing was written/, path);
+  assertEquals(await storedValues(page, path), values, path);
+}
+
+/** Clicks twice at the place of a button. The second click comes after the page has shown the outcome of the first. */
+async function slowDoubleClick(page: Page, name: string): Promise<void> {
+  const button = page.getByRole("button", { name, exact: true });
+  await button.hover();
+  for (const clickCount of [1, 2]) {
+    await page.mouse.down({ clickCount });
+    await page.mouse.up({ clickCount });
+    await outcomesIn(page, ".request");
+  }
+}
+
+dashboardTest("No repeated click or key gets past a refusal, but Put anyway does", THREE_KINDS, async (page) => {
+  for (const keyspace of ["items", "ledger", "carts"]) {
+    const path = `${keyspace}/k`;
+    await openKey(page, path);
+    await field(page, "Value").fill("mine");
+    await beside(page, "PUT", path, { value: "theirs" });
+    const repetitions = [
+      () => slowDoubleClick(page, "Put"),
+      () => page.getByRole("button", { name: "Put", exact: true }).dblclick(),
+      // Each further `down` is a repeat of the held key, whose focus is on Put.
+      () => page.keyboard.down("Enter"),
+      () => page.keyboard.down("Enter"),
+      () => page.keyboard.up("Enter"),
+      () => field(page, "Key").press("Enter"),
+      () => field(page, "Value").press("Control+Enter"),
+      () => press(page, "Delete"),
+      () => press(page, "Put"),
+    ];
+    for (const repeat of repetitions) await assertRefused(page, path, ["theirs"], repeat);
+    if (keyspace === "items") await inspectPage(page, "refusal");
+    await press(page, "Put anyway");
+    await sees(page, "#receipt", /: ok/);
+    assertEquals(await storedValues(page, path), keyspace === "carts" ? ["mine", "theirs"] : ["mine"]);
+  }
+});
+
+dashboardTest("A refused Delete stays refused when the form shows the new value", THREE_KINDS, async (page) => {
+  for (const keyspace of ["items", "ledger", "carts"]) {
+    const path = `${keyspace}/k`;
+    await openKey(page, path, "first");
+    const release = await holdBack(page, /copies\?key=/);
+    await beside(page, "PUT", path, { value: "theirs" });
+    const values = await storedValues(page, path);
+    await press(page, "Delete");
+    release();
+    await sees(page, "#receipt", "Nothing was written");
+    await showsValue(page, "theirs");
+    await assertRefused(page, path, values, () => page.keyboard.press("Enter"));
+    await assertRefused(page, path, values, () => slowDoubleClick(page, "Delete"));
+    await press(page, "Delete anyway");
+    await sees(page, "#receipt", /: ok/);
+    assertEquals(await storedValues(page, path), []);
+  }
+});
+
+dashboardTest("A double click on Put anyway does not replace a further change", THREE_KINDS, async (page) => {
+  await openKey(page, "ledger/k", "first");
+  await field(page, "Value").fill("mine");
+  await beside(page, "PUT", "ledger/k", { value: "second" });
+  await assertRefused(page, "ledger/k", ["second"], () => press(page, "Put"));
+  await beside(page, "PUT", "ledger/k", { value: "third" });
+  await assertRefused(page, "ledger/k", ["third"], () => slowDoubleClick(page, "Put anyway"));
+  await sees(page, "#receipt", "press Put, and then Put anyway");
+  await press(page, "Put");
+  await press(page, "Put anyway");
+  await sees(page, "#receipt", /: ok/);
+  assertEquals(await storedValues(page, "ledger/k"), ["mine"]);
+});
+
+/** Presses a button whose write gets no answer. Returns the function that lets the write arrive. */
+async function pressUnanswered(page: Page, name: string): Promise<() => Promise<unknown>> {
+  await page.route(/keys\?key=/, (route) => route.abort("timedout"), { times: 1 });
+  const [request] = await Promise.all([page.waitForRequest(/keys\?key=/), press(page, name)]);
+  await sees(page, "#receipt", "may have taken effect");
+  return async () => {
+    const init = { method: request.method(), headers: request.headers(), body: request.postData() };
+    const response = await fetch(request.url(), init);
+    assert(response.ok, await response.text());
+  };
+}
+
+dashboardTest("A write that timed out and then arrived is no conflict", THREE_KINDS, async (page) => {
+  for (const keyspace of ["items", "ledger", "carts"]) {
+    for (const next of ["Put", "Delete"]) {
+      const path = `${keyspace}/before-${next}`;
+      await openKey(page, path);
+      await field(page, "Value").fill("late");
+      await (await pressUnanswered(page, "Put"))();
+      await sees(page, ".copies", "late");
+      assertEquals(await page.getByText("has changed").count(), 0, path);
+      await field(page, "Value").fill("again");
+      await press(page, next);
+      assertMatch((await outcomesIn(page, ".request"))[0]!, /: ok/, path);
+      assertEquals(await storedValues(page, path), next === "Put" ? ["again"] : [], path);
+    }
+    await press(page, "Discard the edit");
+  }
+
+  await openKey(page, "items/deleted", "first");
+  await field(page, "Value").fill("mine");
+  await (await pressUnanswered(page, "Delete"))();
+  await press(page, "Put");
+  assertMatch((await outcomesIn(page, ".request"))[0]!, /: ok/);
+
+  // The first put arrives between the check and the write of the second.
+  await openKey(page, "ledger/between", "first");
+  await field(page, "Value").fill("late");
+  const arrive = await pressUnanswered(page, "Put");
+  await page.route(/keys\?key=/, (route) => arrive().then(() => route.continue()), { times: 1 });
+  await field(page, "Value").fill("again");
+  await press(page, "Put");
+  assertMatch((await outcomesIn(page, ".request"))[0]!, /: ok/);
+  assertEquals(await storedValues(page, "ledger/between"), ["again"]);
+
+  // The value of an earlier put without an answer, and any other value, come from another client.
+  for (const value of ["late", "theirs"]) {
+    await field(page, "Value").fill("mine");
+    await pressUnanswered(page, "Put");
+    await beside(page, "PUT", "ledger/between", { value });
+    await assertRefused(page, "ledger/between", [value], () => press(page, "Put"));
+    await press(page, "Discard the edit");
+  }
+});
+
+dashboardTest("Delete takes the sibling of the user's own Put, but not that of another client", THREE_KINDS, async (page) => {
+  for (const key of ["alone", "shared"]) {
+    const path = `carts/${key}`;
+    await openKey(page, path, "first");
+    await field(page, "Value").fill("mine");
+    if (key === "shared") await beside(page, "PUT", path, { value: "theirs" });
+    const release = await holdBack(page, /keys\?key=/);
+    await press(page, "Put");
+    await press(page, "Delete");
+    release();
+    assertMatch((await outcomesIn(page, ".request"))[0]!, key === "alone" ? /^Delete .*: ok/ : /Nothing was written/);
+    assertEquals(await storedValues(page, path), key === "alone" ? [] : ["first", "mine", "theirs"]);
   }
 });
 

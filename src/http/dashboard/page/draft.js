@@ -13,10 +13,29 @@ import { clusterNowMs } from "./state.js";
  * @typedef {{ field: Field, live: readonly ListedVersion[], name: string }} Base
  */
 /**
+ * Records that a write was refused because the key had changed. Put and Delete are then refused too, so that a
+ * repeated click or key press cannot replace a value that the user has had no time to read. `offer` is the write that
+ * a separate button sends all the same.
+ * @typedef {{ offer?: "PUT" | "DELETE" }} Refusal
+ */
+/**
+ * A write that may have taken effect, or still may. A delete has no `value`. `baseName` names the base from which
+ * the write started.
+ * @typedef {{ baseName: string, value?: string }} Unanswered
+ */
+/**
  * The state of the form. `edit` is set once the value is edited, and `ttl` is empty if the expiry time is to be
  * kept. A write with `context` replaces the versions of the last answer. `isCarriedOver` is set if the key was
  * typed after the last edit, and `isSent` if Put was pressed for this edit.
- * @typedef {{ base?: Base, edit?: Field, ttl: string, context?: string, isCarriedOver?: boolean, isSent?: boolean }} Draft
+ * @typedef {object} Draft
+ * @property {Base} [base]
+ * @property {Field} [edit]
+ * @property {string} ttl
+ * @property {string} [context]
+ * @property {boolean} [isCarriedOver]
+ * @property {boolean} [isSent]
+ * @property {Refusal} [refusal]
+ * @property {readonly Unanswered[]} [unanswered]
  */
 
 /** @type {(value: string) => Field} */
@@ -48,13 +67,34 @@ const liveOf = (versions) =>
   versions.filter(({ value, expires_ms = Infinity }) => value !== undefined && expires_ms > clusterNowMs());
 
 /** @type {(versions: readonly ListedVersion[]) => string} */
-export const liveName = (versions) =>
-  liveOf(versions).map(({ stamp, origin }) => `${stamp} ${origin}`).join();
+const liveName = (versions) => liveOf(versions).map(({ stamp, origin }) => `${stamp} ${origin}`).join();
 
 /** @type {(versions: readonly ListedVersion[]) => Base} */
 export function baseOf(versions) {
   const live = liveOf(versions);
   return { field: fieldOf(live[0]?.value ?? ""), live, name: liveName(live) };
+}
+
+/**
+ * Whether a write of this form without an answer would have stored `value`, or deleted the key if that is undefined.
+ * The value has to identify the write, because only the answer names its version.
+ * @type {(draft: Pick<Draft, "base" | "unanswered">, value: string | undefined) => boolean}
+ */
+export function isOwnValue({ base, unanswered = [] }, value) {
+  return unanswered.some((each) => each.baseName === base?.name && each.value === value);
+}
+
+/**
+ * Whether the key differs from the base of a draft by more than the user's own writes.
+ * @type {(draft: Pick<Draft, "base" | "unanswered">, stored: Base) => boolean}
+ */
+export function hasForeignChange(draft, stored) {
+  const known = draft.base?.live ?? [];
+  if (stored.live.length === 0) return known.length > 0 && !isOwnValue(draft, undefined);
+  return stored.live.some(({ stamp, origin, value }) => {
+    const isKnown = known.some((each) => each.stamp === stamp && each.origin === origin);
+    return !isKnown && !isOwnValue(draft, value);
+  });
 }
 
 /**

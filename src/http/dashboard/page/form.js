@@ -2,8 +2,18 @@
 import { h } from "../../../view/pictures/markup.ts";
 import { button, form, readable, select, VERBATIM } from "./controls.js";
 import { copyList, expiryText, timeText, visible } from "./copies.js";
-import { isEdited, liveName, shownField } from "./draft.js";
-import { chooseKey, discardEdit, getKey, keyOutcomes, subjectOf, typeKey, writeKey } from "./key.js";
+import { baseOf, hasForeignChange, isEdited, shownField } from "./draft.js";
+import {
+  chooseKey,
+  discardEdit,
+  getKey,
+  isOpen,
+  keyOutcomes,
+  subjectOf,
+  typeKey,
+  VERBS,
+  writeKey,
+} from "./key.js";
 import { chooseKeyspace, outdateCount, textKeyAdvice } from "./keys.js";
 import { chosenKeyspace, hasSiblings, may, state, update } from "./state.js";
 import { traceDiagram } from "./trace.js";
@@ -28,6 +38,7 @@ export function requestForm({ asked }) {
     h("p.note", { id: "about-value" }, valueNotes().filter(Boolean).join(" ")),
     keyOutcomes.list(subjectOf(state)),
     editNote(),
+    insistButton(),
     unsavedNote(),
     typeof copies === "string" ? copiesProblem(copies, text) : copyList(copies),
     textKeyAdvice(state.key, moveKeyTo),
@@ -68,8 +79,8 @@ function enterPuts() {
  * Sends a write. Even one that has failed may have changed the number of keys.
  * @param {"PUT" | "DELETE"} method
  */
-async function write(method) {
-  await writeKey(method);
+async function write(method, { isInsisted = false } = {}) {
+  await writeKey(method, isInsisted);
   outdateCount();
 }
 
@@ -94,7 +105,9 @@ function editDraft(changes) {
   const { draft } = state;
   // A corrected expiry time still belongs to the put that has failed, but a new value does not.
   const isSent = draft.isSent && isEdited(draft) && changes.edit === undefined;
-  update({ draft: { ...draft, ...changes, isSent, isCarriedOver: false } });
+  // End a refusal if the edit begins now, because it begins from the new value.
+  const refusal = isEdited(draft) ? draft.refusal : undefined;
+  update({ draft: { ...draft, ...changes, isSent, isCarriedOver: false, refusal } });
 }
 
 function confirmDelete() {
@@ -182,16 +195,29 @@ function valueNotes() {
 function editNote() {
   const { draft, copies } = state;
   if (!isEdited(draft)) return undefined;
-  const hasChanged = draft.base && typeof copies !== "string" && liveName(copies.newest) !== draft.base.name;
+  // Do not compare while a write waits for its answer, because the copies may already show that write.
+  const isComparable = draft.base && typeof copies !== "string" && !state.writes.some(isOpen);
+  const hasChanged = isComparable && hasForeignChange(draft, baseOf(copies.newest));
   const shortcut = enterPuts() ? " or Ctrl+Enter" : "";
+  const advice = draft.refusal ? "" : ` Press Put${shortcut}.`;
   return h(
     "div.row",
     {},
     hasChanged
       ? h("p.notable", {}, "The key has changed since you began to edit.")
-      : h("p.note", {}, `Your edit is not stored yet. Press Put${shortcut}.`),
+      : h("p.note", {}, `Your edit is not stored yet.${advice}`),
     button("Discard the edit", discardEdit, { class: "link" }),
   );
+}
+
+/**
+ * The button that sends a refused write all the same. It belongs below the receipt: a click on Put scrolls the receipt
+ * into view, which may move anything above it under the pointer.
+ */
+function insistButton() {
+  const method = state.draft.refusal?.offer;
+  if (method === undefined) return undefined;
+  return h("div.row", {}, button(`${VERBS[method]} anyway`, () => write(method, { isInsisted: true })));
 }
 
 function unsavedNote() {

@@ -2,17 +2,28 @@
 /** @import { KeyCopies } from "../compare_copies.ts" */
 /** @import { Base, Draft } from "./draft.js" */
 /** @import { Receipt } from "./outcomes.js" */
-/** @import { KeyAnswer } from "./receipt.js" */
+/** @import { KeyAnswer, KeyReply } from "./receipt.js" */
 /** @import { Write } from "./state.js" */
 import { readable } from "./controls.js";
 import { copiesIntervalMs, visible } from "./copies.js";
-import { baseOf, baseOfCopies, isEdited, shownField, storedText, ttlFields } from "./draft.js";
+import {
+  baseOf,
+  baseOfCopies,
+  hasForeignChange,
+  isEdited,
+  isOwnValue,
+  shownField,
+  storedText,
+  ttlFields,
+} from "./draft.js";
 import { Outcomes } from "./outcomes.js";
 import { receiptOf } from "./receipt.js";
 import { ask, Poll, TYPING_MS } from "./requests.js";
 import { chosenKeyspace, hasSiblings, state, update } from "./state.js";
 
 export const keyOutcomes = new Outcomes(3);
+
+export const VERBS = /** @type {const} */ ({ PUT: "Put", DELETE: "Delete" });
 
 /** The errors with which a replica refuses a key. @type {readonly unknown[]} */
 const KEY_ERRORS = ["key_out_of_range", "malformed_request", "too_large"];
@@ -81,7 +92,7 @@ export function chooseKey(keyspace, key, base) {
 export const subjectOf = ({ keyspace, key }) => JSON.stringify([keyspace, key]);
 
 /** @type {(name: { keyspace: string, key: string }) => boolean} */
-const isOpen = (name) => subjectOf(name) === subjectOf(state);
+export const isOpen = (name) => subjectOf(name) === subjectOf(state);
 
 function setEditAside() {
   const { keyspace, key, draft } = state;
@@ -116,7 +127,8 @@ function openKey(changes, delayMs) {
 export function discardEdit() {
   const { copies, draft } = state;
   const base = typeof copies === "string" ? undefined : baseOfCopies(copies);
-  update({ draft: { base: base ?? draft.base, ttl: "", context: draft.context } });
+  const { context, unanswered } = draft;
+  update({ draft: { base: base ?? draft.base, ttl: "", context, unanswered } });
   keyOutcomes.forget(subjectOf(state));
 }
 
@@ -127,6 +139,11 @@ function beginRequest(verb) {
   document.getElementById("receipt")?.scrollIntoView({ block: "nearest" });
   const target = `${keyPath("keys")}&${new URLSearchParams({ level: state.level, trace: "true" })}`;
   return { serial: ++requestSerial, target, show };
+}
+
+/** @type {(reply: KeyReply) => Base | undefined} */
+function baseOfAnswer({ version, value, siblings }) {
+  return version && baseOf(siblings ?? [{ ...version, value }]);
 }
 
 export async function getKey() {
@@ -141,7 +158,8 @@ export async function getKey() {
   const { json, error } = answer;
   const draft = { ...state.draft, context: (error ?? json).context ?? state.draft.context };
   if (json?.version && !isEdited(draft)) {
-    draft.base = baseOf(json.siblings ?? [{ ...json.version, value: json.value }]);
+    draft.base = baseOfAnswer(json);
+    draft.refusal = undefined;
   }
   if (json && isEdited(draft)) {
     receipt.text += " · your edit is not stored";
@@ -154,10 +172,12 @@ export async function getKey() {
 
 /**
  * Writes unless the key has changed since the form showed it. Only a strong keyspace makes the check and the
- * write one step.
+ * write one step. With `isInsisted`, the write may replace the change for which an earlier one was refused.
  * @param {"PUT" | "DELETE"} method
+ * @param {boolean} isInsisted
  */
-export async function writeKey(method) {
+export async function writeKey(method, isInsisted) {
+  if (isInsisted) state.draft = { ...state.draft, refusal: undefined };
   // Read the state before the first await, because the user may choose another key or keyspace meanwhile.
   const { keyspace, key, draft } = state;
   const isStrong = chosenKeyspace()?.mode === "strong";
@@ -166,10 +186,10 @@ export async function writeKey(method) {
   const earlier = state.writes.findLast(isOpen);
   const ended = /** @type {PromiseWithResolvers<void>} */ (Promise.withResolvers());
   /** @type {Write} */
-  const write = { method, keyspace, key, draft, seen: draft, ended: ended.promise };
+  const write = { method, keyspace, key, draft, seen: draft, isInsisted, ended: ended.promise };
   state.writes.push(write);
   if (method === "PUT") state.draft = { ...draft, isSent: true };
-  const { target, show } = beginRequest(method === "PUT" ? "Put" : "Delete");
+  const { target, show } = beginRequest(VERBS[method]);
   // Wait for the earlier writes of the key. Otherwise one of them could arrive last, and undo this one.
   await earlier?.ended;
   const receipt = await checkAndWrite(write, { target, copiesTarget, isStrong, keepsSiblings });
@@ -184,10 +204,11 @@ export async function writeKey(method) {
 
 /**
  * @param {Write} write
- * @param {{ target: string, copiesTarget: string, isStrong: boolean, keepsSiblings: boolean }} options
+ * @param {{ target: string, copiesTarget: string, isStrong: boolean, keepsSiblings: boolean, isRetry?: true }} options
  * @returns {Promise<Receipt>}
  */
-async function checkAndWrite(write, { target, copiesTarget, isStrong, keepsSiblings }) {
+async function checkAndWrite(write, options) {
+  const { target, copiesTarget, isStrong, keepsSiblings, isRetry } = options;
   const { method, draft, seen } = write;
   /** @type {import("./requests.js").Answer<KeyCopies>} */
   const { json: copies, error } = await ask("GET", copiesTarget);
@@ -197,44 +218,70 @@ async function checkAndWrite(write, { target, copiesTarget, isStrong, keepsSibli
   // In an eventual keyspace, skip the check for changes if the user has typed or deleted before the stored value
   // was loaded. The write then simply replaces that value.
   const isBlind = !seen.base && !isStrong && (method === "DELETE" || draft.edit !== undefined);
-  const hasChanged = stored && stored.name !== (seen.base?.name ?? "");
+  const hasChanged = stored && hasForeignChange(seen, stored);
   const addsSibling = method === "PUT" && keepsSiblings && seen.base?.live[0] && stored?.live[0];
   const isUnseen = hasChanged && !isBlind && !addsSibling;
-  const base = isUnseen ? stored : seen.base ?? stored;
-  if (base === undefined || isUnseen) {
-    const reason = base ? changeText(base) : error?.message ?? "no replica of the key has answered.";
-    const receipt = { text: `Nothing was written: ${visible(readable(reason))}`, look: "bad" };
-    // Keep the old base if the user has moved on, because the form has not shown the change.
-    if (base === undefined || !isOpen(write)) return receipt;
-    // If the key was deleted or has expired, keep the shown value as an edit. The form may have its last copy, and
-    // the next Put stores it again.
-    const isGone = method === "PUT" && base.live[0] === undefined;
-    changeDrafts(write, (now) => ({ base, ...isGone && { edit: shownField(now) } }));
-    update({ copies });
-    return { ...receipt, advice: changeAdvice(base, method) };
+  if (stored && (isUnseen || seen.refusal)) return refuse(write, stored, copies);
+  // The versions that the user knows of. A put may add a sibling beside others, which a later delete must still notice.
+  const base = hasChanged ? seen.base ?? stored : stored ?? seen.base;
+  if (base === undefined || seen.refusal) {
+    const reason = error?.message ?? "no replica of the key has answered.";
+    return { text: `Nothing was written: ${visible(readable(reason))}`, look: "bad" };
   }
   const begunMs = performance.now();
-  // With siblings, let `deleteKey` fetch a fresh context, because the form's context may cover fewer siblings than
-  // the form shows.
-  const context = method === "DELETE" && keepsSiblings ? undefined : seen.context;
+  const context = keepsSiblings ? await siblingContext(write, target, base) : seen.context;
   const answer = await sendWrite(write, { target, base, context, isStrong });
-  changeDrafts(write, (now) => draftAfter(write, answer, now));
-  for (const later of state.writes.filter((each) => each !== write && subjectOf(each) === subjectOf(write))) {
-    later.seen = { ...later.seen, ...draftAfter(write, answer, later.draft) };
-  }
+  const isConflict = isStrong && answer.error?.code === "conflict";
+  // The key has changed since the check, so check again. The change may be a late write of the user.
+  if (isConflict && !isRetry) return checkAndWrite(write, { ...options, isRetry: true });
+  const staysBeside = keepsSiblings && (context === undefined || answer.json?.beside !== undefined);
+  const changesOf = (/** @type {Draft} */ now) =>
+    isConflict ? { refusal: {} } : draftAfter(write, answer, { now, base, staysBeside });
+  changeDrafts(write, changesOf);
+  changeLaterWrites(write, changesOf);
   return receiptOf(method, answer, begunMs);
 }
 
-/** @type {(stored: Base) => string} */
-function changeText({ live }) {
-  return `the key has ${live[0] ? "changed since the form showed it" : "expired or was deleted"}.`;
+/**
+ * Refuses a write because the key has changed, and shows the change in the form.
+ * @type {(write: Write, stored: Base, copies: KeyCopies) => Receipt}
+ */
+function refuse(write, stored, copies) {
+  const { method, isInsisted } = write;
+  const isGone = stored.live.length === 0;
+  const change = isGone ? "expired or was deleted" : "changed since the form showed it";
+  const receipt = { text: `Nothing was written: the key has ${change}.`, look: "bad" };
+  changeLaterWrites(write, () => ({ refusal: {} }));
+  // Keep the old base if the user has moved on, because the form has not shown the change.
+  if (!isOpen(write)) return receipt;
+  const isMoot = isGone && method === "DELETE";
+  // Do not offer the button again that was just pressed, because the second click of a double click would hit it.
+  const refusal = isMoot ? undefined : { offer: isInsisted ? undefined : method };
+  // If the key was deleted or has expired, keep the shown value as an edit. The form may have its last copy, and
+  // Put anyway stores it again.
+  const keepsValue = isGone && method === "PUT";
+  changeDrafts(write, (now) => ({ base: stored, refusal, edit: keepsValue ? shownField(now) : now.edit }));
+  update({ copies });
+  if (isMoot) return receipt;
+  const steps = isInsisted ? `${VERBS[method]}, and then ` : "";
+  const advice = ` To go ahead, press ${steps}${VERBS[method]} anyway.`;
+  return { ...receipt, advice: isGone ? advice : ` Its value is below.${advice}` };
 }
 
-/** @type {(stored: Base, method: string) => string} */
-function changeAdvice({ live }, method) {
-  if (live[0] === undefined) return method === "PUT" ? " Put again to create it anew." : "";
-  const again = method === "PUT" ? "Put again to replace it" : "Delete again to remove it";
-  return ` Its value is below. ${again}.`;
+/**
+ * The context for a write in a keyspace with siblings. `base` has the versions that the user knows of.
+ * @type {(write: Write, target: string, base: Base) => Promise<string | undefined>}
+ */
+async function siblingContext({ method, seen }, target, base) {
+  // Let `deleteKey` fetch a fresh context, because the form's context may cover fewer siblings than the form shows.
+  if (method === "DELETE") return undefined;
+  const hasOnlyLatePuts = base.name !== seen.base?.name && base.live.length > 0 &&
+    base.live.every(({ value }) => isOwnValue(seen, value));
+  if (!hasOnlyLatePuts) return seen.context;
+  // Fetch the context that the lost answer would have had. Otherwise this put would become a sibling of that one.
+  /** @type {KeyAnswer} */
+  const { json } = await ask("GET", target);
+  return json && baseOfAnswer(json)?.name === base.name ? json.context : seen.context;
 }
 
 /** @type {(write: Write, options: { target: string, base: Base, context?: string, isStrong: boolean }) => Promise<KeyAnswer>} */
@@ -268,18 +315,35 @@ async function deleteKey(target, context) {
 
 /**
  * The changes to the draft `now` after the answer to a write. What the user has typed meanwhile stays.
- * @type {(write: Write, answer: KeyAnswer, now: Draft) => Partial<Draft>}
+ * `staysBeside` is set if a put has left the versions of `base` as its siblings.
+ * @type {(write: Write, answer: KeyAnswer, options: { now: Draft, base: Base, staysBeside: boolean }) => Partial<Draft>}
  */
-function draftAfter({ method, draft: sent, seen }, { json, error }, { edit, ttl }) {
+function draftAfter({ method, draft: sent, seen }, { json, error }, { now, base, staysBeside }) {
   const context = json?.beside ? undefined : (error ?? json).context ?? seen.context;
-  if (error) return { context };
-  if (method === "DELETE" || json.version === undefined) return { context, base: baseOf([]) };
+  const value = method === "PUT" ? storedText(shownField(sent)) : undefined;
+  if (error?.definite) return { context };
+  if (error) {
+    const baseName = (seen.base ?? base).name;
+    return { context, unanswered: [...seen.unanswered ?? [], { baseName, value }] };
+  }
+  if (method === "DELETE" || json.version === undefined) return { context, base: baseOf([]), unanswered: [] };
   return {
     context,
-    base: baseOf([{ ...json.version, value: storedText(shownField(sent)) }]),
-    edit: edit === sent.edit ? undefined : edit,
-    ttl: ttl === sent.ttl ? "" : ttl,
+    base: baseOf([{ ...json.version, value }, ...staysBeside ? base.live : []]),
+    unanswered: [],
+    edit: now.edit === sent.edit ? undefined : now.edit,
+    ttl: now.ttl === sent.ttl ? "" : now.ttl,
   };
+}
+
+/**
+ * Applies `changesOf` to the writes that wait behind `write`.
+ * @type {(write: Write, changesOf: (now: Draft) => Partial<Draft>) => void}
+ */
+function changeLaterWrites(write, changesOf) {
+  for (const later of state.writes.filter((each) => each !== write && subjectOf(each) === subjectOf(write))) {
+    later.seen = { ...later.seen, ...changesOf(later.draft) };
+  }
 }
 
 /**

@@ -2,7 +2,7 @@
 import { state, update } from "./state.js";
 
 /** @typedef {import("./state.js").Step} Step */
-/** @typedef {{ code: string, message: string, context?: string, acked?: string[], trace?: Step[] }} Problem */
+/** @typedef {{ code: string, message: string, definite?: boolean, context?: string, acked?: string[], trace?: Step[] }} Problem */
 /**
  * @template T
  * @typedef {{ json: T, error?: undefined } | { json?: undefined, error: Problem }} Answer

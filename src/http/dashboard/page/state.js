@@ -8,13 +8,15 @@
 /** @typedef {TraceStep & { text: string, isStale?: boolean }} Step */
 /**
  * A put or a delete, with the form as it was at the click. `seen` has the versions that the write may replace: those
- * of the form, or what an earlier write of this page has stored since.
+ * of the form, or what an earlier write of this page has stored since. `isInsisted` is set if the user has sent the
+ * write in spite of a refusal.
  * @typedef {object} Write
  * @property {"PUT" | "DELETE"} method
  * @property {string} keyspace
  * @property {string} key
  * @property {Draft} draft
- * @property {Pick<Draft, "base" | "context">} seen
+ * @property {Pick<Draft, "base" | "context" | "refusal" | "unanswered">} seen
+ * @property {boolean} isInsisted
  * @property {Promise<void>} ended
  */
 
