@@ -1,6 +1,7 @@
 /** A directory whose files are copies counts and votes only when it has heard every peer (H32). @module */
-import { assert, assertEquals, assertNotEquals, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertNotEquals, assertNotMatch, assertStringIncludes } from "@std/assert";
 import { decodeText } from "../../../src/base/bytes.ts";
+import { SHOW_STATUS } from "../../../src/protocol/remedy.ts";
 import type { Request } from "../../../src/protocol/request.ts";
 import { RENEWAL_MS } from "../../../src/replica/birth_file.ts";
 import { BIRTH_FILE } from "../../../src/replica/directory/lineage.ts";
@@ -116,6 +117,31 @@ test(
     r3.stop();
     await r3.replica.disk.remove(BIRTH_FILE);
     await restart(lab, r3);
+    assertEquals(await served(lab, r2), ALL);
+  },
+);
+
+test(
+  "While a moved replica awaits a member, strong requests do not blame an election",
+  async (lab, machines) => {
+    const [r1, r2, r3] = machines;
+    r1.stop();
+    await move(lab, r3);
+    const caller = lab.callerOf(lab.file);
+    for (const { id } of [r2, r3]) {
+      const { result } = await caller.ask(
+        id,
+        { op: "put", keyspace: "ledger", key: "k", value: "v" },
+        20_000,
+      );
+      assert(!result.ok);
+      const { message, remedy } = result.failure;
+      assertMatch(message, /not all of them can vote.*r3 runs on a copy.*start r1.*remove the file "birth"/);
+      assertNotMatch(message, /election|slow|try again/);
+      assertEquals(remedy, SHOW_STATUS);
+    }
+    caller.close();
+    await restart(lab, r1);
     assertEquals(await served(lab, r2), ALL);
   },
 );
