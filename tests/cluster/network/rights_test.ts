@@ -263,7 +263,8 @@ clusterTest(
     const watching = assertRejects(() => kv.watch().next(), QuartetError, "needs the right read");
     await kv.get(KEY);
 
-    await cluster.expectExit("token update shop --write ledger");
+    const { stdout } = await cluster.expectExit("token update shop --write ledger");
+    assertEquals(stdout, "read: main → (none)\nwrite: (none) → ledger\n");
     await cluster.expectExit(`put ${KEY} ${HIDDEN}`);
     const streamed = await stream.text();
     assert(streamed.includes("forbidden") && !streamed.includes(HIDDEN), streamed);
@@ -277,6 +278,13 @@ clusterTest(
       withinMs: 20_000,
       what: "the cache recovers",
     });
+    const changes = async (rights: string): Promise<string[]> =>
+      JSON.parse((await cluster.expectExit(`token update shop ${rights} --json`)).stdout).changes;
+    assertEquals(await changes("--read main,ledger --monitor"), [
+      "read: main → ledger,main",
+      "monitor: no → yes",
+    ]);
+    assertEquals(await changes("--read ledger,main --monitor"), []);
     await cluster.expectExit("token update none --read main", 4);
     await cluster.expectExit("token update shop", 2);
   },
