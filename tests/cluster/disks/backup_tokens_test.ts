@@ -1,6 +1,7 @@
 /** Which restores bring the tokens of a backup back. @module */
-import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertMatch, assertNotMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
+import { eventually } from "../../../src/testing/eventually.ts";
 import { quartetCommand } from "../../../src/testing/quartet_command.ts";
 import { generateSecret } from "../../../src/transport/secret_proof.ts";
 import { unless, whyNoProgram } from "../../harness/abilities.ts";
@@ -84,8 +85,60 @@ clusterTest("In a script, a new cluster gets the tokens only with --yes", OPTION
   assertEquals((await withToken(next, shop, "get", "k")).stdout, "v\n");
 
   await using other = await LocalCluster.start({ ...OPTIONS, top: { secret: generateSecret() } });
-  assertStringIncludes((await other.expectExit(`restore ${file} --yes`)).stderr, "with another secret");
+  assertNotMatch((await other.expectExit(`restore ${file} --yes`)).stderr, /warning/);
+  assertEquals((await withToken(other, shop, "get", "k")).stdout, "v\n", "without TLS, any secret will do");
 });
+
+const WITH_TLS = { ...OPTIONS, settings: { ...PATIENT, tls: "required" } };
+
+/** Waits until a token works. A replica issues its new certificate only a moment after the restore. */
+async function awaitTrust(cluster: LocalCluster, token: string): Promise<void> {
+  const works = async (): Promise<boolean> => (await withToken(cluster, token, "get", "k")).code === 0;
+  await eventually(works, { withinMs: 30_000, what: "the token trusts the cluster" });
+}
+
+/** What `init --from` says about a cluster with this secret. */
+async function initNotes(file: string, secret: string): Promise<string> {
+  await Deno.writeTextFile(`${file}.secret`, secret, { mode: 0o600 });
+  const words = ["client", "init", "--from", file, "--secret-file", `${file}.secret`, "--stdout"];
+  const { code, stderr } = await runQuartet(words);
+  assertEquals(code, 0, stderr);
+  return stderr;
+}
+
+clusterTest(
+  "init and restore warn only of tokens that will not trust the cluster",
+  WITH_TLS,
+  async (cluster) => {
+    const nextSecret = (await cluster.expectExit("secret")).stdout.trim();
+    const { file, shop } = await backUp(cluster);
+    assertNotMatch(await initNotes(file, nextSecret), /warning/);
+    await using next = await LocalCluster.start({ ...WITH_TLS, top: { secret: nextSecret } });
+    assertNotMatch((await next.expectExit(`restore ${file} --yes`)).stderr, /warning/);
+    await awaitTrust(next, shop);
+
+    const secret = generateSecret();
+    assertMatch(await initNotes(file, secret), /with another secret.* its tokens/);
+    await using other = await LocalCluster.start({ ...WITH_TLS, top: { secret } });
+    assertMatch((await other.expectExit(`restore ${file} --yes`)).stderr, /with another secret.* its tokens/);
+    assertEquals((await withToken(other, shop, "get", "k")).code, 8);
+
+    // With the secret from before a change, only the tokens from after it fail.
+    const recent = (await next.expectExit("token create recent --read main")).stdout.trim();
+    const later = join(next.directory, "later.gz");
+    await next.expectExit(`backup ${later}`);
+    assertMatch(await initNotes(later, OPTIONS.top.secret), /with a later secret/);
+    await using earlier = await LocalCluster.start(WITH_TLS);
+    assertMatch((await earlier.expectExit(`restore ${later} --yes`)).stderr, /with a later secret/);
+    await awaitTrust(earlier, shop);
+    assertEquals((await withToken(earlier, recent, "get", "k")).code, 8);
+
+    const top = { secret, old_secret: nextSecret };
+    await using changing = await LocalCluster.start({ ...WITH_TLS, top });
+    assertNotMatch((await changing.expectExit(`restore ${later} --yes`)).stderr, /warning/);
+    for (const token of [shop, recent]) await awaitTrust(changing, token);
+  },
+);
 
 clusterTest(
   unless(await whyNoProgram("script"), "restore asks before it brings tokens back"),

@@ -5,6 +5,7 @@ import { isSameCluster } from "../../../backup/files/provenance.ts";
 import { InputError } from "../../../backup/files/text.ts";
 import { counted } from "../../../base/counted.ts";
 import { orThrow } from "../../../client/library/quartet_error.ts";
+import { configOf } from "../../../config/agreed.ts";
 import type { ConfigStatus, Grant } from "../../../protocol/agreed.ts";
 import { TOKEN_PREFIX } from "../../../protocol/rights.ts";
 import { isGenerated } from "../../../protocol/secret_text.ts";
@@ -24,22 +25,35 @@ export async function savedAccess(job: Job): Promise<Pick<Head, "tokens" | "cert
   if (secret === undefined) return {};
   const { tokens = {}, certificates } = await wholeOf(job);
   const isDerived = isGenerated(secret) && job.call.credentials?.authority === undefined;
-  const authority = isDerived ? parseCertificate(await authorityCertificate(secret))?.fingerprint : undefined;
+  const authority = isDerived ? fingerprintOf(await authorityCertificate(secret)) : undefined;
   return { tokens, certificates, authority };
 }
 
-/** A warning if those who trusted the cluster of a backup will not trust one with this secret and these certificates. */
+/**
+ * A warning if those who trusted the cluster of a backup will not trust a cluster with TLS, these secrets and these
+ * certificates, once the backup is restored there.
+ */
 export async function trustWarning(
-  { authority }: Head,
-  secret: string,
-  certificates: readonly string[] = [],
+  { authority, certificates: saved = [] }: Head,
+  secrets: readonly string[],
+  present: readonly string[] = [],
 ): Promise<string | undefined> {
   if (authority === undefined) return undefined;
-  const own = isGenerated(secret) ? [await authorityCertificate(secret)] : [];
-  const trusted = own.flatMap((pem) => [pem, ...ancestorsOf(pem, certificates).map((each) => each.own)]);
-  if (trusted.some((pem) => parseCertificate(pem)?.fingerprint === authority)) return undefined;
-  return "warning: the backup was made with another secret, so over TLS its tokens and saved certificates will not " +
-    "trust this cluster; quartet client init --from FILE --secret-file FILE keeps the old secret";
+  const own = await Promise.all(secrets.filter(isGenerated).map((secret) => authorityCertificate(secret)));
+  // Count the certificates of the backup too, because a restore adds them.
+  const ancestors = own.flatMap((pem) => ancestorsOf(pem, [...saved, ...present]));
+  const offered = [...own, ...ancestors.map((each) => each.own)].map(fingerprintOf);
+  if (offered.includes(authority)) return undefined;
+  const sharesEarlierSecret = saved.some((pem) => offered.includes(fingerprintOf(pem)));
+  const cause = sharesEarlierSecret
+    ? "a later secret, so over TLS the tokens and saved certificates from after that change"
+    : "another secret, so over TLS its tokens and saved certificates";
+  return `warning: the backup was made with ${cause} will not trust this cluster; to keep them, ` +
+    "give that secret to quartet client init --from FILE --secret-file FILE";
+}
+
+function fingerprintOf(pem: string): string | undefined {
+  return parseCertificate(pem)?.fingerprint;
 }
 
 /** Brings back the tokens of a backup whose names are free in the cluster. */
@@ -86,7 +100,10 @@ class TokenRestore {
     job.note(
       `these are the tokens of ${this.#head.created}; one that was revoked since then would work again`,
     );
-    const warning = await trustWarning(this.#head, secretOf(job)!, certificates);
+    const config = configOf(this.#base);
+    if (config.ok && config.value.settings.tls === "off") return;
+    const secrets = [secretOf(job)!, job.call.credentials?.oldSecret ?? ""];
+    const warning = await trustWarning(this.#head, secrets, certificates);
     if (warning !== undefined) job.note(warning);
   }
 
