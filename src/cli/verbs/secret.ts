@@ -30,6 +30,7 @@ export const SECRET: Verb = defineVerb({
   details:
     `Prints a new secret, once. Nothing changes until you give it to the replicas, but the present authority has signed the new
 one, so that tokens and saved certificates stay valid. After a leak, replace those too. quartet help security has the steps.
+To save the present secret instead, see quartet help backup.
 
 That needs the running cluster. For a cluster that does not exist yet, add --first. Do not replace a secret with one from
 --first: nothing has signed it, so tokens and saved certificates would stop working.

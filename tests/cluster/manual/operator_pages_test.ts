@@ -118,6 +118,7 @@ async function secure(site: Site): Promise<void> {
 async function backUp(site: Site): Promise<void> {
   await site.shell("quartet client put user:7 Ada && quartet client put cash 100 --keyspace ledger");
   await site.run("backup lab", "backup verify", "zcat", "gz --dry-run", "gz --merge", "user: --merge");
+  await site.run("> lab.secret", "QUARTET_SECRET_FILE=lab.secret");
   for (const [, name, unit] of example("[Timer]").matchAll(/^# (.*)\n([^#]*)/gm)) {
     site.write(`etc/systemd/system/${name}`, unit!, 0o644);
   }
@@ -154,7 +155,6 @@ async function recover(site: Site): Promise<void> {
 }
 
 async function startFromBackup(site: Site): Promise<void> {
-  await site.shell(`umask 077; sed -n 's/^secret = "\\([^"]*\\)".*/\\1/p' cluster.toml > lab.secret`);
   await site.shell(`mkdir new; cd new; ${example("init --from")}; grep carts cluster.toml`);
   await site.shell(`mkdir practice; cd practice; ${example("--local 3")}; ${example("restore ../")}`);
   await site.shell("cd practice; quartet replica --local stop");
