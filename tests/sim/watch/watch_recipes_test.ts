@@ -134,3 +134,26 @@ Deno.test("The manual's leader keeps its lock after `work` has returned, until t
   await ended;
   assertEquals(await kv.count("lock/"), 0);
 });
+
+Deno.test("The manual's registry keeps its backends through an outage, and then drops the dead one", async () => {
+  await using cluster = await SimCluster.start({
+    ...SETUP,
+    keyspace: { main: { keys: "text", mode: "strong" } },
+  });
+  const kv = await cluster.connect();
+  await kv.put("api/dead", "10.0.0.4", { ttl: "10s" });
+  await kv.register("api/live", "10.0.0.5", { ttl: "10s" });
+  const cache = await kv.cache("api/");
+  const backends = new Map<string, string>();
+  const stop = new AbortController();
+  const running = recipe("followBackends", kv)(backends, stop.signal);
+  await cluster.advance(500);
+  cluster.fault({ kind: "kill", replicas: ["r1"], forMs: 60_000 });
+  await cluster.advance(59_000);
+  assertEquals([...cache.keys()], []);
+  assertEquals([...backends.keys()], ["api/dead", "api/live"]);
+  await cluster.advance(40_000);
+  assertEquals([...backends], [["api/live", "10.0.0.5"]]);
+  stop.abort();
+  await running;
+});
