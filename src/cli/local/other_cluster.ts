@@ -1,13 +1,18 @@
 /**
  * Messages that point to the local clusters that this account runs in other directories. They only say how to
- * reach or stop such a cluster, and leave the decision to the user.
+ * reach or stop such a cluster, and leave the decision to the user. A start that is refused for such a cluster also
+ * leaves a note for the project's clients.
  *
  * @module
  */
 import { existsSync } from "node:fs";
+import { dirname, join } from "@std/path";
+import { attempt } from "../../base/attempt.ts";
+import { shellWord } from "../../base/shell_word.ts";
 import { Connection } from "../../client/connection.ts";
 import { type HostAndPort, type Member, placeText } from "../../config/cluster.ts";
 import { ownAccount } from "../../config/file/local_record.ts";
+import { refusalNotes } from "../../config/file/refused_start.ts";
 import type { Sender } from "../../config/local.ts";
 import {
   findOwnCluster,
@@ -21,6 +26,8 @@ import { missingFileText } from "./missing_file.ts";
 import { placesOf } from "./ports.ts";
 
 const HELLO_WITHIN_MS = 1000;
+
+type Start = Pick<ClusterSetup, "configFile" | "bareCommand">;
 
 /** The error for a verb in a directory without a cluster file. `typed` is the command without its verb. */
 export async function noClusterText(typed: string): Promise<string> {
@@ -44,9 +51,29 @@ export async function portHolderText(
 /**
  * The reason to refuse other ports if a cluster of this account has those of `members`; otherwise undefined. Another
  * account's cluster would refuse this project's programs, but the account's own would let them overwrite its keys.
+ * With a reason, leaves the note that keeps them from doing so.
  */
-export async function ownPortsProblem(
-  { configFile, bareCommand }: ClusterSetup,
+export async function refuseOwnPorts(setup: Start, members: readonly Member[]): Promise<string | undefined> {
+  const problem = await ownPortsProblem(setup, members);
+  if (problem === undefined) return undefined;
+  for (const note of refusalNotes(setup.configFile)) {
+    if (!attempt(() => writeRefusalNote(note, members))) continue;
+    return `${problem}\nUntil this cluster starts, commands and programs here send nothing to its ports. ` +
+      `To undo that: rm ${shellWord(note)}`;
+  }
+  return problem;
+}
+
+function writeRefusalNote(note: string, members: readonly Member[]): true {
+  const directory = dirname(note);
+  Deno.mkdirSync(directory, { recursive: true, mode: 0o755 });
+  Deno.writeTextFileSync(join(dirname(directory), ".gitignore"), "*\n");
+  Deno.writeTextFileSync(note, placesOf(members).map(({ port }) => port).join(" "));
+  return true;
+}
+
+async function ownPortsProblem(
+  { configFile, bareCommand }: Start,
   members: readonly Member[],
 ): Promise<string | undefined> {
   const harm = "has the ports of this cluster, and would get the requests of this project's programs";
