@@ -24,6 +24,8 @@ export interface LocalMark {
    * cluster still counts as the same local cluster.
    */
   readonly generation?: string | undefined;
+  /** Set if quartet has made the cluster's secret, which the owner's programs then find by themselves. */
+  readonly private?: true;
 }
 
 /** What a replica says about itself in its hello, its first line in the handshake. */

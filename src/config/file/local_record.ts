@@ -14,7 +14,7 @@ import { attempt } from "../../base/attempt.ts";
 import { ifReadable, ownUid, variable } from "./state_directory.ts";
 
 /** The content of `RECORD_FILE`. This is a disk format, so fields may only be added. */
-export interface LocalRecord extends Omit<LocalMark, "file"> {
+export interface LocalRecord extends Omit<LocalMark, "file" | "private"> {
   /** The directory that has the data directories of the replicas. */
   readonly data: string;
   /**
@@ -102,7 +102,9 @@ export function withRecord(
     return hasSecret ? config : { ...config, local: { account: own, chosen: [], isStranger } };
   }
   const { directory, record: { user, account, generation, data, moved } } = found;
-  const mark = { user, account, generation, file: realFile(path) };
+  const secretFile = secretFileIn(directory);
+  const isPrivate = !hasSecret && attempt(() => Deno.statSync(secretFile)) !== undefined;
+  const mark = { user, account, generation, file: realFile(path), ...(isPrivate && { private: isPrivate }) };
   const { members, content } = withMoved(config, moved);
   const isStranger = (sender: Sender): boolean => {
     if (sender.local !== undefined) return !isSameMark(sender.local, mark);
@@ -112,8 +114,6 @@ export function withRecord(
     const isAdded = !members.some(({ id }) => id === sender.id);
     return !hasSecret && !isAdded && sender.account !== account && !hasDirectoryIn(data, sender);
   };
-  const secretFile = secretFileIn(directory);
-  const isPrivate = !hasSecret && attempt(() => Deno.statSync(secretFile)) !== undefined;
   return {
     ...config,
     members,
