@@ -1,13 +1,22 @@
-/** The part of `clean` that concerns data in the state directory; see `data_pointer.ts`. @module */
-import { dirname } from "@std/path";
+/** The part of `clean` that concerns moved data; see `data_pointer.ts`. @module */
+import { basename, dirname } from "@std/path";
 import { printable } from "../../base/printable.ts";
 import { retryIfBusy } from "../../host/busy_file.ts";
 import { isAbsent } from "../../host/disk_error.ts";
 import { UsageError } from "../text/arguments.ts";
 import { writeAll } from "../text/output.ts";
 import { clean, type ClusterSetup, isInUse, SUPERVISOR_LOCK } from "./data_directory.ts";
-import { allMovedData, lastFolderOf, ownerOf, pathsIn, pointerPath } from "./data_pointer.ts";
-import { removePointer } from "./move_data.ts";
+import {
+  allMovedData,
+  dataOf,
+  lastFolderOf,
+  ownerOf,
+  pathsIn,
+  pointerPath,
+  substituteFlagPath,
+} from "./data_pointer.ts";
+import { hiddenClusters, OWN_NAME, removeHiddenFolder } from "./hidden_data.ts";
+import { makeSubstitute, removePointer } from "./move_data.ts";
 import { shortPath } from "./program.ts";
 
 /** Like `clean`, and also removes the pointer once the data is gone. */
@@ -15,7 +24,10 @@ export async function cleanWithPointer(setup: ClusterSetup, named: readonly stri
   const { dataFolder, dataDirectory } = setup;
   if (dataFolder === dataDirectory) return await clean(setup, named);
   const report = await clean(setup, named);
-  if (named.length > 0) {
+  // Keep the pointer for another home that uses this project, such as a dev container or its host.
+  const isShared = !isAbsent(substituteFlagPath(dataDirectory)) ||
+    pathsIn(hiddenClusters(dataFolder)).some((each) => basename(each) !== OWN_NAME);
+  if (named.length > 0 || isShared) {
     // Put back the directory if it was removed as empty. Otherwise the cluster's data would count as missing.
     Deno.mkdirSync(dataDirectory, { recursive: true, mode: 0o700 });
     return report;
@@ -24,13 +36,21 @@ export async function cleanWithPointer(setup: ClusterSetup, named: readonly stri
   if (!isAbsent(dataDirectory)) return report;
   removePointer(dataFolder);
   await Deno.remove(dirname(dataDirectory), { recursive: true });
+  removeHiddenFolder(dataFolder);
   // Also remove what an interrupted move has left in the project. Otherwise the next start would use it.
   if (!isAbsent(dataFolder)) await clean({ ...setup, dataDirectory: dataFolder }, named);
   return report;
 }
 
-/** `clean` for a folder whose data is missing or another project's: removes only the pointer. */
-export function disown(folder: string): void {
+/** `clean` for a folder whose data is missing or another project's. Removes no data. */
+export async function disown(folder: string): Promise<void> {
+  const data = dataOf(folder);
+  // Keep a pointer into a state directory, because another home may have that data.
+  if (isAbsent(data) && basename(dirname(data)) !== OWN_NAME) {
+    await makeSubstitute(folder, data);
+    writeAll(Deno.stdout, `the next start here begins empty; a machine that has ${data} keeps using it\n`);
+    return;
+  }
   removePointer(folder);
   writeAll(Deno.stdout, `removed ${shortPath(pointerPath(folder))}, and no data\n`);
 }

@@ -11,6 +11,9 @@
  *
  * The pointer is no link, because development servers follow links. A folder owns the data if it has the recorded path
  * or the recorded inode: a rename keeps the inode, a restore keeps the path, and a copy has neither.
+ *
+ * Data that cannot leave the project goes to the place of `hidden_data.ts`. A home that lacks the data, as in a dev
+ * container, gets an empty *substitute* from `clean`, and the pointer stays for the home that has the data.
  * @module
  */
 import { basename, dirname, join, resolve } from "@std/path";
@@ -18,6 +21,7 @@ import { attempt } from "../../base/attempt.ts";
 import { stateDirectory } from "../../config/file/state_directory.ts";
 import { isAbsent, isMissing, reasonOf } from "../../host/disk_error.ts";
 import { UsageError } from "../text/arguments.ts";
+import { hiddenData, isHiddenIn, OWN_NAME, substituteName } from "./hidden_data.ts";
 import { shortPath, typedPath } from "./program.ts";
 
 export const CLUSTERS_FOLDER = "clusters";
@@ -37,6 +41,11 @@ export function wayBackPath(data: string): string {
 
 export function inodePath(data: string): string {
   return join(dirname(data), "inode");
+}
+
+/** This file exists if the data is a substitute. */
+export function substituteFlagPath(data: string): string {
+  return join(dirname(data), "substitute");
 }
 
 /** Identifies a folder across renames. Includes the birth time, because file systems reuse inodes. */
@@ -64,12 +73,13 @@ export function pathsIn(directory: string): string[] {
 /** Where the data of a folder has moved; undefined if it has not. Throws `UsageError` if the pointer is unusable. */
 export function movedData(folder: string): string | undefined {
   const pointer = pointerPath(folder);
+  const own = attempt(() => Deno.realPathSync(hiddenData(folder, OWN_NAME)));
   let data: string;
   try {
     data = Deno.readTextFileSync(pointer).trim();
   } catch (cause) {
     // Leave the error of an unreadable folder to the caller, which uses that folder next.
-    if (isMissing(cause) || attempt(() => Deno.lstatSync(dirname(pointer))) === undefined) return undefined;
+    if (isMissing(cause) || attempt(() => Deno.lstatSync(dirname(pointer))) === undefined) return own;
     throw new UsageError(
       `${shortPath(pointer)} says where the data is, but cannot be read: ${reasonOf(cause)}`,
     );
@@ -82,9 +92,12 @@ export function movedData(folder: string): string | undefined {
         join(state ?? "", CLUSTERS_FOLDER, "*", "data"),
     );
   }
-  if (state === undefined || !isAbsent(data)) return data;
-  // Look for the name in the present state directory too, because the home directory may have a new path.
-  return attempt(() => Deno.realPathSync(join(state, CLUSTERS_FOLDER, name, "data"))) ?? data;
+  // Prefer the folder's own hidden data, because the pointer of a moved or copied project has the old path.
+  if (name === OWN_NAME && own !== undefined) return own;
+  if (!isAbsent(data)) return data;
+  // Look for the name in the present state directory too: the home may have a new path, or a substitute.
+  const inState = state && attempt(() => Deno.realPathSync(join(state, CLUSTERS_FOLDER, name, "data")));
+  return inState ?? attempt(() => Deno.realPathSync(hiddenData(folder, substituteName(name)))) ?? data;
 }
 
 /** The directory that has the data of a folder: the folder itself, unless its data has moved. */
@@ -115,6 +128,7 @@ export function pointerProblem(folder: string): string | undefined {
     return `the data of this cluster is missing: ${data} does not exist; put it back, or copy it from the machine ` +
       "or account that has it";
   }
+  if (isHiddenIn(folder, data)) return undefined;
   const owner = ownerOf(data);
   if (owner === undefined) return takeoverProblem(folder, data);
   if (isSameDirectory(owner, folder)) return undefined;

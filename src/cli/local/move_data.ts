@@ -24,35 +24,63 @@ import {
   movedData,
   pathsIn,
   pointerPath,
+  substituteFlagPath,
   wayBackPath,
 } from "./data_pointer.ts";
+import { makeHiddenData, OWN_NAME, removeHiddenFolder, substituteName } from "./hidden_data.ts";
 import { formerIds, hasOurIgnoreFile, IGNORE_FILE, writeIgnoreFile } from "./ignore_file.ts";
 import { ignoreMissing } from "./os_process.ts";
 import { shortPath } from "./program.ts";
 
 const MARKER_START = "quartet has moved the data of this replica to ";
 
-/**
- * Gives a folder a pointer to a new, empty directory in the state directory. Returns the reason if the data has to stay.
- *
- * Requires: the caller has locked the folder, and no replica runs there.
- */
-export async function makePointer(folder: string, ids: readonly string[]): Promise<string | undefined> {
+/** The rename of a replica's directory or log has failed. */
+export class MoveError extends Error {}
+
+/** Why a folder's data cannot go to the state directory; undefined if it can. */
+export function stateProblem(folder: string): string | undefined {
   const clusters = makeStateFolder(CLUSTERS_FOLDER);
   if (clusters === undefined) {
     return `${stateDirectory() ?? "your home directory"} cannot be written, or is in another account's home`;
   }
   // Leave the data on the project's file system: the home of a container may not last, and that of a lab is slow.
-  if (!canRename(folder, clusters)) return `${dirname(clusters)} is on another file system`;
-  if (ids.some((id) => isAttached(join(folder, id)))) {
-    return "a replica's directory is a link or a mount point";
-  }
-  const data = join(clusters, randomName(), "data");
-  Deno.mkdirSync(data, { recursive: true, mode: 0o700 });
-  recordOwner(data, folder);
-  await syncAll(dirname(data), clusters, dirname(clusters), dirname(dirname(clusters)));
+  return canRename(folder, clusters) ? undefined : `${dirname(clusters)} is on another file system`;
+}
+
+/**
+ * Gives a folder a pointer to a new directory in the state directory, or to its own hidden data.
+ *
+ * Requires: the caller has locked the folder, and no replica runs there.
+ */
+export async function makePointer(
+  folder: string,
+  { isHidden }: { readonly isHidden: boolean },
+): Promise<void> {
+  const data = isHidden ? makeHiddenData(folder, OWN_NAME) : makeStateData(randomName());
+  await adopt(data, folder);
   await writePointer(folder, data);
-  return undefined;
+}
+
+/** Gives this home an empty directory in place of the missing data to which a folder points. */
+export async function makeSubstitute(folder: string, missing: string): Promise<void> {
+  const name = basename(dirname(missing));
+  const isHidden = stateProblem(folder) !== undefined;
+  const data = isHidden ? makeHiddenData(folder, substituteName(name)) : makeStateData(name);
+  Deno.writeTextFileSync(substituteFlagPath(data), "");
+  await adopt(data, folder);
+}
+
+function makeStateData(name: string): string {
+  const data = join(makeStateFolder(CLUSTERS_FOLDER)!, name, "data");
+  Deno.mkdirSync(data, { recursive: true, mode: 0o700 });
+  return data;
+}
+
+/** Records the owner of a new data directory, and syncs the directories that were made for it. */
+async function adopt(data: string, folder: string): Promise<void> {
+  recordOwner(data, folder);
+  const clusters = dirname(dirname(data));
+  await syncAll(dirname(data), clusters, dirname(clusters), dirname(dirname(clusters)));
 }
 
 /**
@@ -80,7 +108,7 @@ async function writePointer(folder: string, data: string): Promise<void> {
 }
 
 /** Whether the user has put a directory elsewhere, by a link or a mount. */
-function isAttached(path: string): boolean {
+export function isAttached(path: string): boolean {
   const found = attempt(() => Deno.lstatSync(path));
   return found !== undefined && (found.isSymlink || found.dev !== Deno.statSync(dirname(path)).dev);
 }
@@ -155,17 +183,31 @@ function move(source: string, target: string): void {
   try {
     retryIfBusySync(() => Deno.renameSync(source, target));
   } catch (cause) {
-    throw new Error(
-      `${shortPath(source)} cannot be moved to ${target}: ${reasonOf(cause)}; move it there yourself`,
-    );
+    throw new MoveError(`${shortPath(source)} cannot be moved to ${target}: ${reasonOf(cause)}`);
   }
+}
+
+/**
+ * Takes back a first move that has failed, and closes `lock`, the lock of `data`. The pointer goes last, so that after
+ * a crash the next start still finds each directory. Returns false, and does nothing, if a move was ever completed.
+ */
+export async function undoMove(folder: string, data: string, lock: Deno.FsFile): Promise<boolean> {
+  if (pathsIn(folder).some((path) => markedData(path) !== undefined)) return false;
+  const moved = pathsIn(data).filter((path) => ![SUPERVISOR_LOCK, IGNORE_FILE].includes(basename(path)));
+  for (const path of moved) move(path, join(folder, basename(path)));
+  await syncAll(data, folder);
+  lock.close();
+  removePointer(folder);
+  Deno.removeSync(dirname(data), { recursive: true });
+  removeHiddenFolder(folder);
+  return true;
 }
 
 /** Removes the markers and the pointer of a folder, so that its next start makes a new cluster. Removes no data. */
 export function removePointer(folder: string): void {
   removeMarkers(folder);
   ignoreMissing(() => Deno.removeSync(clusterFilePath(folder)));
-  Deno.removeSync(dirname(pointerPath(folder)), { recursive: true });
+  ignoreMissing(() => Deno.removeSync(dirname(pointerPath(folder)), { recursive: true }));
   removeIfUnused(folder);
 }
 
