@@ -22,6 +22,22 @@ const UNCHECKED = "unshare -U";
 const CURL = "curl -s -m 20 --noproxy '*' -o /dev/null -w '%{http_code}'";
 /** The last release that kept the data in the project. */
 const RELEASE = { commit: "d5d446dd", version: "0.15.0" };
+/** The release that introduced the pointer, and kept data that stays in the project where Vite serves it. */
+const POINTER_RELEASE = { commit: "89386fc0", version: "0.16.0" };
+const GIT = "git -c user.name=a -c user.email=a@b";
+
+/** A shell line that runs statements on the library's client `kv`. */
+function library(options: string, statements: string): string {
+  const program = `import { connect } from "${ROOT}/src/client/library/exports.ts"; ` +
+    `const kv = await connect({ ${options} }); ${statements}; kv.close();`;
+  return `${Deno.execPath()} eval --config ${ROOT}/deno.json '${program}'`;
+}
+
+/** A shell line that runs a statement on the Python client `kv` of the first default port. */
+function python(statement: string): string {
+  const program = `from quartet import Client; kv = Client("http://localhost:8411", "main"); ${statement}`;
+  return `PYTHONPATH=${ROOT}/src/python python3 -Bc '${program}'`;
+}
 
 class Developer {
   state: string;
@@ -165,16 +181,171 @@ developerTest("A second project gets other ports only if it asks, or is a test's
   const refusal = await me.run("blog", `${LOCAL} 1 -d`, 5);
   assertMatch(refusal, /your cluster in .*\/shop has the ports/);
   assertStringIncludes(await me.run("tmp/pytest", `${LOCAL} 1 -d && ${LOCAL} stop`), "127.0.0.1:7421");
-  assertEquals(await me.run("blog", `ls -A; ls ${me.state}/quartet/clusters | wc -l`), "1\n");
-  await me.run("clone", `${QUARTET} client init --replicas 1 && ! ${LOCAL} -d`);
-  assertEquals(await me.run("clone", "ls -A"), "cluster.toml\n");
+  assertEquals(await me.run("blog", `ls ${me.state}/quartet/clusters | wc -l`), "1\n");
   assertStringIncludes(await me.run("blog", `${LOCAL} 1 -d --other-ports`), "127.0.0.1:7421");
-  await me.run("blog", `${LOCAL} stop && ${LOCAL} -d && ${LOCAL} stop`);
+  await me.run("blog", `${CLIENT} put card own && ${LOCAL} stop && ${LOCAL} -d && ${LOCAL} stop`);
   await me.follow("blog", refusal, "keeps its data");
 
   await me.run("wiki", `${QUARTET} client init --replicas 1`);
   await me.machine.start(join(me.machine.directory, "wiki"), ["replica", "--id", "r1"], "ready");
   assertStringIncludes(await me.run("shop", `${LOCAL} -d`, 5), "your replica on 127.0.0.1:7411");
+});
+
+developerTest("A project whose start was refused sends nothing, until the user undoes that", async (me) => {
+  await me.run(
+    "shop",
+    `git init -q && ${QUARTET} client init --replicas 1 && git add -A && ${GIT} commit -qm a`,
+  );
+  await me.run("shop", `git worktree add -q tree && ${LOCAL} -d && ${CLIENT} put card first`);
+  await me.run(".", "cp -a shop copy");
+  const put = 'await kv.put("card", "second")';
+  const lines = [
+    `${CLIENT} put card second`,
+    library('addresses: "localhost:7411"', put),
+    library('addresses: "127.0.0.1:7411", lazy: true, timeout_ms: 2000', put),
+    python('kv.put("card", "second")'),
+  ];
+  const assertRefused = async (directory: string, line: string): Promise<void> =>
+    assertMatch(await me.run(directory, `! ${line}`), /the start of the local cluster in .* was refused/);
+
+  const refusal = await me.run("blog", `${LOCAL} 1 -d`, 5);
+  for (const line of lines) await assertRefused("blog/src", line);
+  await me.run("shop/tree", `${LOCAL} -d`, 5);
+  for (const line of lines) await assertRefused("shop/tree", line);
+  await assertRefused("shop/tree/src", lines[0]!);
+  await assertRefused(".", library('config: "shop/tree/cluster.toml"', put));
+  assertEquals(await me.run("shop/tree", "git status --porcelain"), "");
+  await me.run("copy", `${LOCAL} -d`, 5);
+  await assertRefused("copy/src", lines[0]!);
+
+  // A refusal in a parent directory does not concern the first project.
+  await me.run(".", `${LOCAL} 1 -d`, 5);
+  assertEquals(await me.run("shop/src", python('print(kv.get("card"))')), "first\n");
+  await me.assertValue("shop/src", "first");
+  await me.run(".", "rm -r quartet-local");
+
+  await me.run("blog", `${CLIENT} --config ../shop/cluster.toml get card`);
+  await me.follow("blog", refusal, "To undo that");
+  await me.assertValue("blog", "first");
+}, await whyNoProgram("git"));
+
+developerTest("A restore drill beside the running cluster gets other ports", async (me) => {
+  await me.run("shop", `${LOCAL} 1 -d && ${CLIENT} put card old && ${CLIENT} backup lab.ndjson.gz`);
+  await me.run("shop", `${CLIENT} put card new`);
+  await me.run("drill", `${LOCAL} 1 --from ../shop/lab.ndjson.gz --detach`);
+  await me.run("drill", `${CLIENT} restore ../shop/lab.ndjson.gz`);
+  await me.assertValue("drill", "old");
+  await me.assertValue("shop", "new");
+});
+
+developerTest("A container and its host each keep their data in a project that they share", async (me) => {
+  await using disk = await SmallDisk.mount(5_000_000);
+  const host = me.state;
+  const outOfSight = `${host}.away`;
+  await me.run("shop", `${LOCAL} 1 -d && ${CLIENT} put card host && ${LOCAL} stop`);
+  const pointer = await me.run("shop", "cat quartet-local/data/.quartet/moved_to");
+
+  // One container has the same path for its home as the host, and the other has its home on another file system.
+  for (const home of [host, disk.directory]) {
+    Deno.renameSync(host, outOfSight);
+    me.state = home;
+    await me.follow("shop", await me.run("shop", `${LOCAL} -d`, 5), "first run");
+    await me.run("shop", `${LOCAL} clean && ${LOCAL} -d && ! ${CLIENT} get card`);
+    await me.run("shop", `${CLIENT} put card guest && ${LOCAL} stop && rm -rf ${host}`);
+    assertEquals(await me.run("shop", "cat quartet-local/data/.quartet/moved_to"), pointer);
+
+    me.state = host;
+    assertStringIncludes(await me.run("shop", `${LOCAL} -d`, 5), "the data of this cluster is missing");
+    await me.run(".", `rm -rf ${host} && mv ${outOfSight} ${host}`);
+    assertStringIncludes(await me.run(".", `${LOCAL} clean --orphans --yes`), "no data is left");
+    await me.run("shop", `${LOCAL} -d`);
+    await me.assertValue("shop", "host");
+    await me.run("shop", `${LOCAL} stop`);
+  }
+  await me.run("shop", `${LOCAL} clean && mv ${host} ${outOfSight}`);
+  me.state = disk.directory;
+  await me.run("shop", `${LOCAL} -d`);
+  await me.assertValue("shop", "guest");
+  await me.run("shop", `${LOCAL} stop`);
+}, await whyNoMount());
+
+developerTest(
+  "Data that stays in a project is below .git, where git and 0.16.0 do it no harm",
+  async (me) => {
+    await using release = await Installation.make(POINTER_RELEASE);
+    const old = `${release.last.map(shellWord).join(" ")} replica --local`;
+    const served = "grep -rl --exclude-dir=.git 4111-marker .";
+    me.state = "/dev/null/no home";
+    await me.run(
+      "shop",
+      `git init -q && ${QUARTET} client init --replicas 1 && git add -A && ${GIT} commit -qm a`,
+    );
+    await me.run("shop", `${old} -d && ${CLIENT} put card 4111-marker && ${old} stop && ${served}`);
+    await me.run("shop", `${LOCAL} -d && ${LOCAL} stop && ! ${served}`);
+    assertEquals(await me.run("shop/data", "git status --porcelain && git clean -nd .."), "");
+    assertEquals(await me.run("shop/data", "git rev-parse --show-prefix"), "data/\n");
+    await me.run("shop", `${GIT} stash -aq && git stash pop -q && ${old} -d`);
+    await me.assertValue("shop", "4111-marker");
+
+    await me.run("shop", `${LOCAL} stop && cp -a . ../copy && mv ../shop ../store`);
+    await me.run("store", `! ${old} -d && git clean -qfdx && git status --porcelain && ${LOCAL} -d`);
+    await me.assertValue("store", "4111-marker");
+    await me.run("store", `${LOCAL} stop && ${LOCAL} clean && test ! -e data`);
+    await me.run("copy", `${LOCAL} -d`);
+    await me.assertValue("copy", "4111-marker");
+  },
+  await whyNoProgram("git") ?? await whyNoRelease(POINTER_RELEASE),
+);
+
+developerTest(
+  "Data that cannot be renamed, as in the lower layer of an image, stays in place",
+  async (me) => {
+    const inPlace = `TMPDIR=${me.machine.directory} ${LOCAL}`;
+    await me.run("lower/shop", `${inPlace} 2 -d && ${CLIENT} put card kept ALL && ${LOCAL} stop`);
+    const mount =
+      "mount -t overlay -o lowerdir=lower,upperdir=upper,workdir=work,redirect_dir=off none image";
+    // Copy r1 to the upper layer, so that the move fails halfway.
+    const copy = "cp -a r1 new && rm -r r1 && mv new r1";
+    const useTwice =
+      `for round in 1 2; do ${LOCAL} -d && ${CLIENT} get card ALL; ${LOCAL} stop || exit; done`;
+    const output = await me.run(
+      ".",
+      `mkdir upper work image && ${mount} && export XDG_STATE_HOME=$PWD/image/state && cd image/shop && ` +
+        `(cd quartet-local/data && ${copy}) && ${useTwice} && rmdir ../state/quartet/clusters`,
+    );
+    assertMatch(
+      output,
+      /(The data stays in quartet-local\/data, because .* cannot be moved.*\nkept\n.*){2}/s,
+    );
+  },
+  await whyNoMount(),
+);
+
+developerTest(
+  "A program without the shell's state directory is told so, and asked for no secret",
+  async (me) => {
+    await me.run("shop", `${LOCAL} 1 -d --private`);
+    me.state = me.machine.folder("elsewhere");
+    const lines = [
+      `${CLIENT} --connect 127.0.0.1:7411 get card`,
+      library('addresses: "127.0.0.1:7411"', 'await kv.get("card")'),
+      python('kv.get("card")'),
+    ];
+    for (const line of lines) {
+      const error = await me.run("other", `! ${line}`);
+      assertMatch(error, /private.*XDG_STATE_HOME/);
+      assert(!/QUARTET_SECRET|`secret`|Bearer/.test(error), error);
+    }
+  },
+);
+
+developerTest("The restart of a private cluster's replica prints a link that works", async (me) => {
+  await me.run("shop", `${LOCAL} 2 -d --private`);
+  for (const line of [`${LOCAL} restart r2`, `${LOCAL} kill r2 && ${LOCAL} start r2`]) {
+    const [, secret] = /8412\/#secret=(\w+)/.exec(await me.run("shop", line)) ?? [];
+    const request = `${CURL} -H 'Authorization: Bearer ${secret}' http://127.0.0.1:8412/v1/status`;
+    assertEquals(await me.run("shop", request), "200");
+  }
 });
 
 developerTest("A command says when its cluster file leads to another project's cluster", async (me) => {
@@ -209,7 +380,7 @@ developerTest("A start by root leaves a user's data and secret in place, and the
   for (const project of ["shop", "blog"]) {
     assertMatch(await me.run(project, `${LOCAL} 1 -d && ${LOCAL} stop`), /The data stays .* another account/);
   }
-  await me.run("shop", "test -f quartet-local/.quartet/cluster.toml/secret");
+  await me.run("shop", "test -f quartet-local/.quartet/cluster.toml/secret -a -d quartet-local/data/r1");
   await me.run("home", "chown 1234 .");
   await me.run("wiki", `XDG_STATE_HOME= HOME=$PWD/../home DENO_DIR=${me.temporary} ${LOCAL} 1 -d`);
   assertEquals(await me.run("home", "ls -A"), "");
@@ -218,7 +389,7 @@ developerTest("A start by root leaves a user's data and secret in place, and the
 developerTest(
   "Git gets no markers; if it has some, a clone starts and the original keeps its data",
   async (me) => {
-    const commit = "git -c user.name=a -c user.email=a@b commit -qm a";
+    const commit = `${GIT} commit -qm a`;
     await me.run(
       "shop",
       `git init -q && ${QUARTET} client init --replicas 1 && mkdir data && touch data/mine`,
@@ -249,12 +420,9 @@ developerTest(
     assertEquals(await me.leaks("shop", secret!), "");
 
     await me.run("other", `${CLIENT} --connect localhost:7412 put card by-port`);
-    const python = `from quartet import Client; print(Client("http://localhost:8411", "main").get("card"))`;
-    assertEquals(await me.run("other", `PYTHONPATH=${ROOT}/src/python python3 -Bc '${python}'`), "by-port\n");
-    const library = `import { connect } from "${ROOT}/src/client/library/exports.ts"; ` +
-      `const kv = await connect({ addresses: "127.0.0.1:7411" }); console.log(await kv.get("card")); kv.close();`;
-    const deno = `${Deno.execPath()} eval --config ${ROOT}/deno.json`;
-    assertEquals(await me.run("other", `${deno} '${library}'`), "by-port\n");
+    assertEquals(await me.run("other", python('print(kv.get("card"))')), "by-port\n");
+    const get = library('addresses: "127.0.0.1:7411"', 'console.log(await kv.get("card"))');
+    assertEquals(await me.run("other", get), "by-port\n");
 
     // What a client sends to the port of a crashed replica opens neither its peer nor its successor.
     const sent = `-H 'Authorization: Bearer ${secret}'`;
