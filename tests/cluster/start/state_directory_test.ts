@@ -382,7 +382,9 @@ developerTest("A start by root leaves a user's data and secret in place, and the
   }
   await me.run("shop", "test -f quartet-local/.quartet/cluster.toml/secret -a -d quartet-local/data/r1");
   await me.run("home", "chown 1234 .");
-  await me.run("wiki", `XDG_STATE_HOME= HOME=$PWD/../home DENO_DIR=${me.temporary} ${LOCAL} 1 -d`);
+  // Keep Deno's cache, because this machine has no network from which to fetch the packages again.
+  const cache = "DENO_DIR=${DENO_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/deno}";
+  await me.run("wiki", `${cache} XDG_STATE_HOME= HOME=$PWD/../home ${LOCAL} 1 -d`);
   assertEquals(await me.run("home", "ls -A"), "");
 });
 
