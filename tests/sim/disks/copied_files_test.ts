@@ -1,5 +1,12 @@
 /** A directory whose files are copies counts and votes only when it has heard every peer (H32). @module */
-import { assert, assertEquals, assertMatch, assertNotEquals, assertNotMatch, assertStringIncludes } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertNotEquals,
+  assertNotMatch,
+  assertStringIncludes,
+} from "@std/assert";
 import { decodeText } from "../../../src/base/bytes.ts";
 import { SHOW_STATUS } from "../../../src/protocol/remedy.ts";
 import type { Request } from "../../../src/protocol/request.ts";
