@@ -48,6 +48,11 @@ export function substituteFlagPath(data: string): string {
   return join(dirname(data), "substitute");
 }
 
+/** Whether another home may have the project's real data, as the host of a dev container does. */
+export function isGuest(data: string): boolean {
+  return isAbsent(data) || !isAbsent(substituteFlagPath(data));
+}
+
 /** Identifies a folder across renames. Includes the birth time, because file systems reuse inodes. */
 export function inodeOf(folder: string): string {
   const { ino, birthtime } = Deno.statSync(folder);

@@ -11,7 +11,7 @@ import { attempt } from "../../base/attempt.ts";
 import { shellWord } from "../../base/shell_word.ts";
 import { Connection } from "../../client/connection.ts";
 import { type HostAndPort, type Member, placeText } from "../../config/cluster.ts";
-import { ownAccount } from "../../config/file/local_record.ts";
+import { ownAccount, realFile } from "../../config/file/local_record.ts";
 import { refusalNotes } from "../../config/file/refused_start.ts";
 import type { Sender } from "../../config/local.ts";
 import {
@@ -23,11 +23,12 @@ import {
 } from "../cluster/own_cluster.ts";
 import type { ClusterSetup } from "./data_directory.ts";
 import { missingFileText } from "./missing_file.ts";
+import { isGuest } from "./data_pointer.ts";
 import { placesOf } from "./ports.ts";
 
 const HELLO_WITHIN_MS = 1000;
 
-type Start = Pick<ClusterSetup, "configFile" | "bareCommand">;
+type Start = Pick<ClusterSetup, "configFile" | "bareCommand" | "dataDirectory">;
 
 /** The error for a verb in a directory without a cluster file. `typed` is the command without its verb. */
 export async function noClusterText(typed: string): Promise<string> {
@@ -51,11 +52,13 @@ export async function portHolderText(
 /**
  * The reason to refuse other ports if a cluster of this account has those of `members`; otherwise undefined. Another
  * account's cluster would refuse this project's programs, but the account's own would let them overwrite its keys.
- * With a reason, leaves the note that keeps them from doing so.
+ * With a reason, leaves the note that keeps them from doing so, unless the other cluster may be this project's too.
  */
 export async function refuseOwnPorts(setup: Start, members: readonly Member[]): Promise<string | undefined> {
-  const problem = await ownPortsProblem(setup, members);
-  if (problem === undefined) return undefined;
+  const holder = await findOwnClusterAt(placesOf(members).map(placeText), { except: setup.configFile });
+  const problem = await ownPortsProblem(setup, members, holder);
+  const isSibling = holder !== undefined && dirname(holder.file) === dirname(realFile(setup.configFile));
+  if (problem === undefined || isSibling || isGuest(setup.dataDirectory)) return problem;
   for (const note of refusalNotes(setup.configFile)) {
     if (!attempt(() => writeRefusalNote(note, members))) continue;
     return `${problem}\nUntil this cluster starts, commands and programs here send nothing to its ports. ` +
@@ -73,12 +76,12 @@ function writeRefusalNote(note: string, members: readonly Member[]): true {
 }
 
 async function ownPortsProblem(
-  { configFile, bareCommand }: Start,
+  { bareCommand }: Start,
   members: readonly Member[],
+  holder: OwnPaths | undefined,
 ): Promise<string | undefined> {
   const harm = "has the ports of this cluster, and would get the requests of this project's programs";
   const other = "To run both, add --other-ports, and give your programs the addresses that the start prints.";
-  const holder = await findOwnClusterAt(placesOf(members).map(placeText), { except: configFile });
   if (holder !== undefined) {
     return `your cluster in ${startDirectoryOf(holder.file)} ${harm}.\n` +
       `Stop it, which keeps its data: ${bareCommand} ${flagsOf(holder)} stop\n${other}`;

@@ -46,10 +46,17 @@ export function refusedStartHere(): RefusedStart | undefined {
   let directory = ifReadable(".", () => Deno.realPathSync("."));
   while (directory !== undefined) {
     for (const file of PROJECT_FILES.map((name) => join(directory!, name))) {
-      const refused = refusedStartOf(file);
+      const refused = [file, ...startedFilesIn(dirname(file))].map(refusedStartOf).find(Boolean);
       if (refused !== undefined || ifReadable(file, () => Deno.statSync(file))) return refused;
     }
     directory = dirname(directory) === directory ? undefined : dirname(directory);
   }
   return undefined;
+}
+
+/** The cluster files in a directory for which a start has left something, whatever their names. */
+function startedFilesIn(directory: string): string[] {
+  const records = join(directory, ".quartet");
+  return ifReadable(records, () => [...Deno.readDirSync(records)].map(({ name }) => join(directory, name))) ??
+    [];
 }

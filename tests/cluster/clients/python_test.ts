@@ -55,19 +55,23 @@ clusterTest(
   { replicas: 3, http: true, keyspaces: keyspacesWith(3), top: { faults: true } },
   async (cluster) => {
     const env = await installClient(cluster);
-    const cached = async (): Promise<string> => {
+    const cached = async (...urls: string[]): Promise<string> => {
       const program =
         "import sys, quartet; print(quartet.Client(sys.argv[1:], 'ledger', timeout=20).cache()['pay'])";
-      const { stdout, stderr } = await runCommand("python3", ["-c", program, ...urlsOf(cluster)], "", env);
+      const { stdout, stderr } = await runCommand("python3", ["-c", program, ...urls], "", env);
       return stdout + stderr;
     };
     await cluster.expectExit("--keyspace ledger put pay on");
     await cluster.expectExit("wait converged");
     await cluster.expectExit("fault isolate r1");
     await cluster.expectExit("--keyspace ledger --coordinator r2 put pay off");
-    assertEquals(await cached(), "off\n");
+    const [cutOff = "", ...others] = urlsOf(cluster);
+    assertEquals(await cached(cutOff, cutOff.replace("127.0.0.1", "localhost"), ...others), "off\n");
     for (const id of ["r2", "r3"]) await cluster.kill9(id);
-    assertEquals(await cached(), "on\n");
+    // These ports accept connections and never answer, like machines that are frozen.
+    using listeners = new DisposableStack();
+    const silent = [1, 2, 3, 4].map(() => listeners.use(Deno.listen({ hostname: "127.0.0.1", port: 0 })));
+    assertEquals(await cached(cutOff, ...silent.map(({ addr }) => `http://127.0.0.1:${addr.port}`)), "on\n");
   },
 );
 

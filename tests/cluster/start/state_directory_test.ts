@@ -218,6 +218,11 @@ developerTest("A project whose start was refused sends nothing, until the user u
   await me.run("copy", `${LOCAL} -d`, 5);
   await assertRefused("copy/src", lines[0]!);
 
+  await me.run("wiki", `${QUARTET} client init --replicas 1 && mv cluster.toml dev.toml`);
+  await me.run("wiki", `${LOCAL} --config dev.toml -d`, 5);
+  for (const line of lines) await assertRefused("wiki", line);
+  await me.run("shop", `cp cluster.toml dev.toml && ${LOCAL} --config dev.toml --data dev -d`, 5);
+
   // A refusal in a parent directory does not concern the first project.
   await me.run(".", `${LOCAL} 1 -d`, 5);
   assertEquals(await me.run("shop/src", python('print(kv.get("card"))')), "first\n");
@@ -233,10 +238,22 @@ developerTest("A restore drill beside the running cluster gets other ports", asy
   await me.run("shop", `${LOCAL} 1 -d && ${CLIENT} put card old && ${CLIENT} backup lab.ndjson.gz`);
   await me.run("shop", `${CLIENT} put card new`);
   await me.run("drill", `${LOCAL} 1 --from ../shop/lab.ndjson.gz --detach`);
-  await me.run("drill", `${CLIENT} restore ../shop/lab.ndjson.gz`);
+  await me.run("drill", `${CLIENT} restore ../shop/lab.ndjson.gz --config quartet-local/cluster.toml`);
   await me.assertValue("drill", "old");
   await me.assertValue("shop", "new");
 });
+
+developerTest(
+  "A container on its host's network neither stops the host's programs nor advises harm",
+  async (me) => {
+    const outOfSight = `${me.state}.away`;
+    await me.run("shop", `${LOCAL} 1 -d && ${CLIENT} put card host && mv ${me.state} ${outOfSight}`);
+    await me.run("shop", `! ${LOCAL} -d && ${LOCAL} clean && ! ${LOCAL} -d`);
+    assert(!(await me.run("shop", `! ${LOCAL} 3 -d`)).includes("rm -r"));
+    await me.run(".", `rm -r ${me.state} && mv ${outOfSight} ${me.state}`);
+  assertEquals(await me.run("shop", "find . -name refused"), "");
+  },
+);
 
 developerTest("A container and its host each keep their data in a project that they share", async (me) => {
   await using disk = await SmallDisk.mount(5_000_000);
