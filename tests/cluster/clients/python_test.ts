@@ -66,7 +66,7 @@ clusterTest(
     await cluster.expectExit("fault isolate r1");
     await cluster.expectExit("--keyspace ledger --coordinator r2 put pay off");
     const [cutOff = "", ...others] = urlsOf(cluster);
-    assertEquals(await cached(cutOff, cutOff.replace("127.0.0.1", "localhost"), ...others), "off\n");
+    assertEquals(await cached(cutOff, cutOff, ...others), "off\n");
     for (const id of ["r2", "r3"]) await cluster.kill9(id);
     // These ports accept connections and never answer, like machines that are frozen.
     using listeners = new DisposableStack();
