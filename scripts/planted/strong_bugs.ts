@@ -182,7 +182,7 @@ export const STRONG_BUGS = {
   watch_omits_deletes: {
     changes: [{
       file: "replica/strong/state/state_machine.ts",
-      find: "(old ?? next) !== undefined",
+      find: "(!isNew || next !== undefined)",
       put: "next !== undefined",
     }],
     draw: { restarts: true },

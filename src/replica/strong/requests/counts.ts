@@ -67,7 +67,7 @@ export class Counts {
     const { pending, group, range } = count;
     const hasSameState = group.state === count.state && (group.isServing || group.hasState);
     if (pending.state === "ended" || !hasSameState) return this.#end(count, "lost");
-    const totals = group.trySum(range);
+    const totals = group.tryCount(range);
     if (totals === undefined) return;
     if (count.removal === "needless" || totals.expiringCount === 0) return this.#end(count, totals.count);
     count.removal = "running";

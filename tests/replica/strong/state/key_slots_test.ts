@@ -6,7 +6,7 @@ import { keep, KeySlots } from "../../../../src/replica/strong/state/key_slots.t
 Deno.test("A slot counts once with its present value, and not at all after its eviction", () => {
   const slots = new KeySlots();
   const stored = { storeKey: utf8ByteString("k"), hash: 0, bytes: 0 };
-  const held = { value: "v".repeat(1000), stamp: 1, origin: "r1.e1", expires: undefined, hash: undefined };
+  const held = { value: "v".repeat(1000), stamp: 1, origin: "r1.e1", expires: undefined };
   const used = slots.add(0, stored);
   const slotBytes = slots.memoryBytes;
   keep(used, held);

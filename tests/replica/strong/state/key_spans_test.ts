@@ -3,6 +3,8 @@ import type { ByteString } from "../../../../src/base/bytes.ts";
 import { Random } from "../../../../src/base/random.ts";
 import { dataKey, dataRange } from "../../../../src/placement/store_keys.ts";
 import type { KeyRange } from "../../../../src/ports.ts";
+import { hashedRecord, hashedValue } from "../../../../src/replica/strong/state/totals.ts";
+import { encodeRecord } from "../../../../src/versions/record.ts";
 import { StateValues } from "../../../../src/replica/strong/state/values.ts";
 import { StageDisk } from "../../../harness/stage_disk.ts";
 import { STRONG_KEYSPACE } from "../../../harness/strong_state.ts";
@@ -53,7 +55,7 @@ class Stage {
   put(number: number, value: string | undefined, expires?: number): void {
     const next = value === undefined
       ? undefined
-      : { value, stamp: 1, origin: "r1.e1", expires, hash: undefined };
+      : { value, stamp: 1, origin: "r1.e1", expires };
     this.values.put(this.values.find(nameOf(number))!, next);
   }
 
@@ -75,7 +77,7 @@ class Stage {
     let bytesMax = 0;
     for (let turns = 0; turns < 1000; turns++) {
       this.readCount = this.readBytes = 0;
-      const totals = this.values.spans.trySum(range);
+      const totals = this.values.spans.tryCount(range);
       keysMax = Math.max(keysMax, this.readCount);
       bytesMax = Math.max(bytesMax, this.readBytes);
       this.tick();
@@ -98,7 +100,7 @@ function checkSpans(seed: number): void {
       assertEquals(stage.values.removeRange(rangeOf(begin, end)), inside.length, about);
       for (const [number] of inside) model.delete(number);
     } else if (random.chance(300)) {
-      const { count, expiringCount } = stage.values.spans.trySum(rangeOf(begin, end)) ??
+      const { count, expiringCount } = stage.values.spans.tryCount(rangeOf(begin, end)) ??
         stage.values.spans.sum(rangeOf(begin, end));
       const expiring = inside.filter(([, { expires }]) => expires !== undefined);
       assertEquals([count, expiringCount], [inside.length, expiring.length], about);
@@ -131,7 +133,7 @@ Deno.test("Ascending keys fill spans without a read, and a count or a range dele
   const stage = new Stage(8);
   for (let number = 0; number < 400; number++) stage.put(number, "v");
   assertEquals([stage.values.spans.hasWork, stage.readCount], [false, 0]);
-  assertEquals([stage.values.count(rangeOf(3, 395)), stage.readCount], [392, 5 + 3]);
+  assertEquals([stage.values.spans.tryCount(rangeOf(3, 395))?.count, stage.readCount], [392, 5 + 3]);
   assertEquals([stage.values.removeRange(rangeOf(3, 395)), stage.readCount], [392, 2 * (5 + 3)]);
   assertEquals(stage.disk.keys("d").length, 8);
 });
@@ -146,6 +148,31 @@ Deno.test("After a start or a load in any order, a count reads little in each tu
     assertLessOrEqual(keysMax, 12 * 4);
     stage.rest();
     assertLessOrEqual(stage.countInTurns(rangeOf(2, 1990)).keysMax, 2 * 4);
+  }
+});
+
+Deno.test("An outgrown span keeps its totals while it is split, so a count of it reads nothing", () => {
+  const stage = new Stage(4);
+  for (let number = 3000; number > 0; number--) stage.put(number, "v");
+  let ticks = 0;
+  for (; stage.values.spans.hasWork; ticks++) {
+    stage.readCount = 0;
+    assertEquals([stage.values.spans.tryCount(ALL)?.count, stage.readCount], [3000, 0]);
+    stage.tick();
+  }
+  assertLess(1, ticks);
+  assertEquals(stage.values.spans.sum(ALL).record, stage.values.totals!.record);
+  assert(stage.values.spans.list().every(({ totals }) => totals!.count <= 4));
+});
+
+Deno.test("A record has the hash of its value, whatever the text's length and characters", () => {
+  for (const letter of ["v", "\x7f", "é", "語", "😀"]) {
+    for (let length = 0; length < 80; length++) {
+      for (const value of ["a".repeat(length), letter + "b".repeat(length), "c".repeat(length) + letter]) {
+        const stored = { value, stamp: 2 ** 50 + length, origin: "r1.e1", expires: length % 5 ? undefined : 9 };
+        assertEquals(hashedRecord(encodeRecord([stored])), hashedValue(stored));
+      }
+    }
   }
 });
 
