@@ -331,6 +331,42 @@ export const STRONG_BUGS = {
     test: MANY_KEYS_TEST,
     testName: "one entry",
   },
+  packed_puts_lose_ttls: {
+    changes: [{
+      file: "replica/strong/transactions.ts",
+      find: "(proposal)), ttls, ttl_start,",
+      put: "(proposal)),",
+    }],
+    draw: { ...STRONG_PROGRAMS, expiry: true },
+    test: MANY_KEYS_TEST,
+    testName: "its own time to live",
+  },
+  batch_leaves_cached_value: {
+    changes: [{
+      file: "replica/strong/state/values.ts",
+      find: "if (slot !== undefined) forget(slot);",
+      put: "",
+    }],
+    draw: STRONG_PROGRAMS,
+    test: "tests/replica/strong/state/state_machine_test.ts",
+    testName: "bypasses the cache",
+  },
+  record_hash_omits_length: {
+    changes: [{ file: "replica/strong/state/state_hash.ts", find: "step(hash, end - begin)", put: "hash" }],
+    draw: STRONG,
+    test: SPANS_TEST,
+    testName: "the hash of its value",
+  },
+  split_span_keeps_page: {
+    changes: [{
+      file: SPANS,
+      find: "of entries) totals?.replace(key, value, undefined);",
+      put: "of entries);",
+    }],
+    draw: STRONG,
+    test: SPANS_TEST,
+    testName: "while it is split",
+  },
   get_many_read_locally: {
     changes: [{
       file: "replica/strong/requests/requests.ts",

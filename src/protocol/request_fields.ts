@@ -60,7 +60,7 @@ export const OPERATION_FIELDS = new Map<unknown, readonly string[]>(Object.entri
     put: ["op", "key", "value", "ttl", "ttl_ms"],
     get: ["op", "key"],
     delete: ["op", "key"],
-    increment: ["op", "key", "by"],
+    increment: ["op", "key", "by", "ttl", "ttl_ms"],
     delete_range: ["op", ...RANGE],
   } satisfies Record<Operation["op"], readonly string[]>,
 ));

@@ -36,9 +36,11 @@ export type IncrementOptions = CallOptions & Pick<PutOptions, "ttl" | "ttl_ms">;
 
 /**
  * An operation of a transaction or a batch. It has a `key` and an `op`: "get", "delete", "put" with `value`,
- * or "increment" with `by`.
+ * or "increment" with `by`. A put may have a `ttl` or `ttl_ms`, and so may an increment, for a counter that it creates.
  */
-export type Operation = KeyOperation | Extract<KeyOperation, { op: "put" }> & Pick<PutOptions, "ttl">;
+export type Operation =
+  | KeyOperation
+  | Extract<KeyOperation, { op: "put" | "increment" }> & Pick<PutOptions, "ttl">;
 
 /** Options that select the keys of a scan. */
 export interface ScanOptions extends ReadOptions {

@@ -47,6 +47,9 @@ export class FormatWatch {
 function formatFor(command: Command): number {
   const compares = command.op === "txn" && command.if.some(isComparison);
   const parts = command.op === "txn" ? [...command.then, ...command.else] : [command];
+  const isPacked = "text" in command;
+  const hasTimedIncrement = parts.some((part) => part.op === "increment" && part.expires !== undefined);
+  if (isPacked || hasTimedIncrement || command.op === "delete_many") return 7;
   const isBulk = parts.some(({ op }) => op === "put_many" || op === "delete_range");
   return compares || isBulk ? 6 : 5;
 }

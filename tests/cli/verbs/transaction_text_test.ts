@@ -63,7 +63,11 @@ Deno.test("A wrong line is named with its number and the forms that are allowed"
   }
 });
 
-Deno.test("A put in a transaction may have an expiry time", async () => {
+Deno.test("A put or an increment in a transaction may have an expiry time", async () => {
+  assertEquals((await parse("increment n --ttl 1m\nincrement m -2 --ttl=1s")).then, [
+    { op: "increment", key: "n", by: 1, ttl_ms: 60_000 },
+    { op: "increment", key: "m", by: -2, ttl_ms: 1000 },
+  ]);
   assertEquals((await parse("put lock me --ttl 30s")).then, [
     { op: "put", key: "lock", value: "me", ttl_ms: 30_000 },
   ]);

@@ -136,6 +136,33 @@ Deno.test(raising("A forced change that stems from the old format does not lower
   assertEquals(stage.restarted().heartbeat().configuration?.format, FORMAT);
 });
 
+Deno.test(
+  raising("Below the new format, deletes travel singly, and an increment with a ttl is refused"),
+  () => {
+    const changing = oldCluster();
+    const leader = idOf(changing, "leader");
+    const last = (): number => changing.cluster.stage(leader).status().groups![0]!.last;
+    const entriesOfDeletes = (): number => {
+      const before = last();
+      changing.ask(leader, { op: "put_many", entries: [[1], [2], [3]] });
+      return last() - before;
+    };
+    const increment = (): string =>
+      changing.ask(leader, {
+        op: "txn",
+        if: [],
+        then: [{ op: "increment", key: 7, by: 1, ttl_ms: 500 }],
+        else: [],
+      });
+    assertEquals(entriesOfDeletes(), 3);
+    assertStringIncludes(increment(), "unsupported_version");
+    assertEquals(changing.propose({ content: changing.agreed.content, format: FORMAT }), undefined);
+    changing.cluster.tick(1000);
+    assertEquals(entriesOfDeletes(), 1);
+    assertStringIncludes(increment(), "ok");
+  },
+);
+
 Deno.test(raising("Only a change that asks for it raises the format"), () => {
   const changing = oldCluster();
   const content = { ...table("r1 r2 r3", STRONG), settings: { hints_per_second: 7 } };

@@ -19,7 +19,7 @@ const SHOWN_MAX = 60;
 
 const IF_ALLOWED =
   "if KEY = VALUE, if KEY version STAMP, if KEY absent, if KEY exists, if KEY less N, if KEY greater N";
-const OPERATION_ALLOWED = "put KEY VALUE [--ttl TIME], get KEY, delete KEY, increment KEY [BY]";
+const OPERATION_ALLOWED = "put KEY VALUE [--ttl TIME], get KEY, delete KEY, increment KEY [BY] [--ttl TIME]";
 
 /** Parses a transaction, given as lines or as JSON. Throws `UsageError`. */
 export async function parseTransactionFile(
@@ -133,24 +133,18 @@ function conditionOf([key, word, value, ...rest]: readonly string[]): Condition 
   }
 }
 
-function operationOf(op: string, [key, value, ...rest]: readonly string[]): Operation | undefined {
+function operationOf(op: string, [key, ...rest]: readonly string[]): Operation | undefined {
   if (key === undefined) return undefined;
-  if (op === "put" && value !== undefined) {
-    const { words, flags } = parseArguments(rest, TTL_FLAG, { overridable: {} });
-    return words.length > 0 ? undefined : { op, key, value, ...ttlFlag(parseFlags(TTL_FLAG, flags)) };
-  }
-  if (rest.length > 0) return undefined;
-  switch (op) {
-    case "get":
-    case "delete":
-      return value === undefined ? { op, key } : undefined;
-    case "increment": {
-      const by = stepOf(value);
-      return by === undefined ? undefined : { op, key, by };
-    }
-    default:
-      return undefined;
-  }
+  if (op === "get" || op === "delete") return rest.length === 0 ? { op, key } : undefined;
+  if (op !== "put" && op !== "increment") return undefined;
+  const lacksStep = op === "increment" && rest[0]?.startsWith("--") === true;
+  const [value, ...options] = lacksStep ? ["1", ...rest] : rest;
+  const { words, flags } = parseArguments(options, TTL_FLAG, { overridable: {} });
+  if (words.length > 0) return undefined;
+  const ttl = ttlFlag(parseFlags(TTL_FLAG, flags));
+  if (op === "put") return value === undefined ? undefined : { op, key, value, ...ttl };
+  const by = stepOf(value);
+  return by === undefined ? undefined : { op, key, by, ...ttl };
 }
 
 /** Parses the amount of an increment (default 1). Returns undefined if the word is not a safe integer. */

@@ -36,7 +36,7 @@ export const TXN: Verb = defineVerb({
   put KEY VALUE [--ttl TIME]
   get KEY
   delete KEY
-  increment KEY [BY]
+  increment KEY [BY] [--ttl TIME]   TIME applies only if the counter is new
   else                      the next operations happen if a condition does not hold
 
 Quote words with spaces, as in the console. Lines that begin with # are comments. Without conditions, "then" may be omitted. The

@@ -137,7 +137,8 @@ function counterIn(stored: StoredValue | undefined): bigint | undefined {
 
 function resultOf(operation: KeyOperation, stored: StoredValue | undefined): OperationOutcome | Obstacle {
   const created = stored === undefined ? { isNew: true } as const : {};
-  const { expires } = operation.op === "put" ? operation : stored ?? {};
+  const setsExpiry = operation.op === "put" || (operation.op === "increment" && stored === undefined);
+  const { expires } = setsExpiry ? operation : stored ?? {};
   const expiry = expires === undefined ? {} : { expires };
   switch (operation.op) {
     case "get":
@@ -172,7 +173,7 @@ function writeOf(operation: KeyOperation, result: OperationOutcome): Written | "
     case "delete":
       return {};
     case "increment":
-      // An increment keeps the counter's expiry time, which `resultOf` has copied into the result.
+      // An existing counter keeps its expiry time, which `resultOf` has copied into the result.
       return { value: result.value!, expires: result.expires };
   }
 }

@@ -53,9 +53,7 @@ class Stage {
   }
 
   put(number: number, value: string | undefined, expires?: number): void {
-    const next = value === undefined
-      ? undefined
-      : { value, stamp: 1, origin: "r1.e1", expires };
+    const next = value === undefined ? undefined : { value, stamp: 1, origin: "r1.e1", expires };
     this.values.put(this.values.find(nameOf(number))!, next);
   }
 
@@ -169,7 +167,12 @@ Deno.test("A record has the hash of its value, whatever the text's length and ch
   for (const letter of ["v", "\x7f", "é", "語", "😀"]) {
     for (let length = 0; length < 80; length++) {
       for (const value of ["a".repeat(length), letter + "b".repeat(length), "c".repeat(length) + letter]) {
-        const stored = { value, stamp: 2 ** 50 + length, origin: "r1.e1", expires: length % 5 ? undefined : 9 };
+        const stored = {
+          value,
+          stamp: 2 ** 50 + length,
+          origin: "r1.e1",
+          expires: length % 5 ? undefined : 9,
+        };
         assertEquals(hashedRecord(encodeRecord([stored])), hashedValue(stored));
       }
     }
