@@ -26,7 +26,7 @@ export class PeerRequests {
   }
 
   /** Coordinates a request that a peer has forwarded, in any kind of keyspace. */
-  onForward(from: ReplicaId, { round, life: incarnation, request }: ForwardMessage): void {
+  onForward(from: ReplicaId, { round, life: incarnation, request, short }: ForwardMessage): void {
     // Ignore a request that the network has duplicated. Watches need no such check, because repeating one is
     // harmless.
     if (request.op !== "watch" && !this.#forwarded.isFirst(from, { incarnation, round })) {
@@ -41,7 +41,8 @@ export class PeerRequests {
     const isGet = request.op === "get";
     const id = queue.internalId((result) => {
       if (isEventualWrite) this.#forwardedWriteCount!--;
-      queue.send([from], { type: "forwarded", round, reply: result as ForwardedMessage["reply"], isGet });
+      const reply = result as ForwardedMessage["reply"];
+      queue.send([from], { type: "forwarded", round, reply, isGet, isShort: short });
     });
     if (isEventualWrite && this.#leftMs !== undefined) {
       return queue.refuse(id, failures.stopping(this.#core.selfId));

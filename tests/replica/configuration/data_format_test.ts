@@ -159,7 +159,7 @@ Deno.test(
     assertEquals(changing.propose({ content: changing.agreed.content, format: FORMAT }), undefined);
     changing.cluster.tick(1000);
     assertEquals(entriesOfDeletes(), 1);
-    assertStringIncludes(increment(), "ok");
+    assertEquals(increment(), "then 7=1");
   },
 );
 

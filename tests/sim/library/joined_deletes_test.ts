@@ -40,10 +40,8 @@ Deno.test("Concurrent strong deletes share entries of the log, also on a full di
   const kv = await cluster.connect();
   await fill(kv, 200);
   await fillDisks(cluster, kv, ["r1"]);
-  const last = async (): Promise<number> => (await kv.status()).groups![0]!.last;
-  const before = await last();
-  await Promise.all(Array.from({ length: 256 }, (_, at) => kv.delete(`k/${at}`)));
-  assertLess(await last() - before, 20);
+  const receipts = await Promise.all(Array.from({ length: 256 }, (_, at) => kv.delete(`k/${at}`)));
+  assertLess(new Set(receipts.map(({ version }) => version!.stamp)).size, 20);
   assertEquals(await kv.count("k/"), 0);
 });
 
