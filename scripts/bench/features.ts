@@ -16,6 +16,8 @@ const PREFIX = "k/";
 const KEYS_PER_FOLDER = 4;
 const BATCHES_IN_FLIGHT = 4;
 const LOCK_COUNT = 500;
+/** Before the timed batches, each store puts and gets this part of their keys under another prefix. */
+const WARM_UP_PART = 1 / 5;
 /** The values of one of quartet's batches have at most about this size. */
 const BATCH_BYTES = 200_000;
 
@@ -38,6 +40,7 @@ interface Jobs {
 interface Sample {
   readonly putMs: number;
   readonly getMs: number;
+  readonly overwriteMs: number;
   readonly countMs: number;
   readonly foldersMs: number | undefined;
   readonly lockMs: number;
@@ -71,7 +74,8 @@ export async function measureFeatures(given: BenchOptions): Promise<Report> {
       [`list ${folderCountOf(keyCount)} folders`, ...cells("foldersMs", 0)],
       ["take and release a free lock", ...cells("lockMs", 2)],
       ["delete all keys by their prefix", ...cells("deleteMs", 0)],
-      ["put all keys in batches", ...cells("putMs", 0)],
+      ["put new keys in batches", ...cells("putMs", 0)],
+      ["put over old keys in batches", ...cells("overwriteMs", 0)],
       ["get all keys in batches", ...cells("getMs", 0)],
       ["count all keys", ...cells("countMs", 1)],
     ],
@@ -98,14 +102,23 @@ async function takeSample(store: Store, options: BenchOptions): Promise<Sample> 
     ...(options.isLibrary && libraryJobs(kv)),
     batchSize: Math.max(1, Math.min(1000, Math.floor(BATCH_BYTES / value.length))),
   };
-  const putMs = await timeOf(() => inBatches(jobs, keyCount, (keys) => jobs.putBatch(keys, value)));
+  const putBatch = (keys: readonly string[]): Promise<unknown> => jobs.putBatch(keys, value);
   const getBatch = async (keys: readonly string[]): Promise<void> => {
     const foundCount = (await jobs.getBatch(keys)).filter((found) => found === value).length;
     if (foundCount !== keys.length) {
       throw new Error(`a batch has found ${foundCount} of ${keys.length} values`);
     }
   };
+  for (const send of [putBatch, getBatch]) {
+    await inBatches(
+      jobs,
+      Math.ceil(keyCount * WARM_UP_PART),
+      (keys) => send(keys.map((key) => `warm/${key}`)),
+    );
+  }
+  const putMs = await timeOf(() => inBatches(jobs, keyCount, putBatch));
   const getMs = await timeOf(() => inBatches(jobs, keyCount, getBatch));
+  const overwriteMs = await timeOf(() => inBatches(jobs, keyCount, putBatch));
   const countMs = await timeOf(jobs.count, keyCount);
   const foldersMs = jobs.listFolders && await timeOf(jobs.listFolders, folderCountOf(keyCount));
   const takeLocks = async (): Promise<void> => {
@@ -114,7 +127,8 @@ async function takeSample(store: Store, options: BenchOptions): Promise<Sample> 
   // Do not time the first locks, which run while the code is compiled and the store is still busy with the puts.
   await takeLocks();
   const lockMs = await timeOf(takeLocks) / LOCK_COUNT;
-  return { putMs, getMs, countMs, foldersMs, lockMs, deleteMs: await timeOf(jobs.deletePrefix, keyCount) };
+  const deleteMs = await timeOf(jobs.deletePrefix, keyCount);
+  return { putMs, getMs, overwriteMs, countMs, foldersMs, lockMs, deleteMs };
 }
 
 async function inBatches(

@@ -59,7 +59,7 @@ const FLAGS: Flags = {
   watches: { value: "COUNT", help: "only measure what COUNT watches of one program cost, beside etcd" },
   features: {
     help:
-      "only time batches, a count, folders, a lock and a range delete, beside etcd; default: 100000 keys of 8 bytes",
+      "only time batches, a count, folders, a lock and a range delete, beside etcd; default: 300000 keys of 8 bytes",
   },
   sick: { help: "only measure the library while one of three replicas is sick, beside etcd" },
   overload: { help: "only offer three replicas twice their capacity, by default for 30 seconds" },
@@ -102,7 +102,7 @@ const KEY_COUNTS: Readonly<Record<string, number>> = {
   grow: 1_000_000,
   ycsb: 100_000,
   stalls: 100_000,
-  features: 100_000,
+  features: 300_000,
   engine: 200_000,
   scans: 200_000,
 };
