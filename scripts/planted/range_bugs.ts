@@ -5,6 +5,8 @@ const draw = { mode: "strong" } as const;
 const test = "tests/replica/strong/delete_range_test.ts";
 const STATE_MACHINE = "replica/strong/state/state_machine.ts";
 const SERVING = "replica/strong/requests/serving.ts";
+const KEY_SPANS = "replica/strong/state/key_spans.ts";
+const SPANS_TEST = "tests/replica/strong/state/key_spans_test.ts";
 
 /** The bugs, by name. */
 export const RANGE_BUGS = {
@@ -81,5 +83,26 @@ export const RANGE_BUGS = {
     draw,
     test,
     testName: "later writes of the range wait",
+  },
+  /** A table keeps only the ranges of the latest flush that hides some of its keys. */
+  table_forgets_earlier_ranges: {
+    changes: [{ file: "storage/levels/levels.ts", find: "unionOf(this.hiddenIn(table), own)", put: "own" }],
+    draw,
+    test: "tests/storage/hidden_ranges_test.ts",
+    testName: "equals a map",
+  },
+  /** A range delete empties the span in which it begins, although that span has keys before the range. */
+  range_empties_first_span: {
+    changes: [{ file: KEY_SPANS, find: "if (this.#spans[first]!.begin < range.begin) first++;", put: "" }],
+    draw,
+    test: SPANS_TEST,
+    testName: "agree with a map",
+  },
+  /** A merged span keeps the last key of its first part, so a put begins a new span below keys that it counts. */
+  merged_span_keeps_last_key: {
+    changes: [{ file: KEY_SPANS, find: "if (span.totals.count > 0) before.last = span.last;", put: "" }],
+    draw,
+    test: SPANS_TEST,
+    testName: "agree with a map",
   },
 } satisfies Readonly<Record<string, Bug>>;
