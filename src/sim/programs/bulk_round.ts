@@ -32,6 +32,8 @@ export interface BulkRoundOptions {
   /** Sends one `get_many`, which the library would split. Resolves to undefined if that fails. */
   readonly getMany: (keys: readonly string[]) => Promise<Reply | undefined>;
   readonly onWritten: (key: string, version: VersionName) => void;
+  /** Whether a replica may fail with this code because its release or data format lacks a feature. */
+  readonly mayRefuse: (code: string) => boolean;
   readonly report: (text: string) => void;
 }
 
@@ -77,7 +79,31 @@ export class BulkRound {
     const some = (): string[] => random.shuffle(near).slice(0, random.pick([0, 2, 5, 12]));
     await Promise.all(some().map((key) => this.#put(key)));
     await Promise.all(some().map((key) => kv.delete(key).then(() => this.#entries.delete(key))));
+    await this.#increment(some()).catch((error) => this.#onIncrementFailed(error));
     await this.read();
+  }
+
+  /** Increments keys in one transaction. A time to live applies only to a key that the increment creates. */
+  async #increment(keys: readonly string[]): Promise<void> {
+    if (keys.length === 0) return;
+    const { kv, random } = this.#options;
+    const then = keys.map((key) => ({ op: "increment", key, by: 1, ttl_ms: random.pick(TTLS_MS) } as const));
+    const { results } = await kv.transaction({ then });
+    for (const [at, { key, ttl_ms }] of then.entries()) {
+      const result = results[at]!;
+      const old = this.#entries.get(key);
+      const sum = String(Number(old?.value ?? 0) + 1);
+      this.#expect(`the sum of ${key}`, result.value, sum);
+      const expiresMs = old === undefined ? this.#expiryOf(result.version!, ttl_ms) : old.version.expires_ms;
+      this.#onWritten(key, sum, result, expiresMs);
+    }
+  }
+
+  /** Lets the round go on after a refusal, so that later reads show whether the transaction has changed nothing. */
+  #onIncrementFailed(error: unknown): void {
+    const { code, message } = failureOf(error);
+    if (code !== "unsupported_version" && code !== "malformed_request") throw error;
+    if (!this.#options.mayRefuse(code)) this.#options.report(`increments were refused: ${message}`);
   }
 
   async #put(key: string): Promise<void> {
