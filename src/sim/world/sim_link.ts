@@ -7,16 +7,16 @@
  * dies.
  * @module
  */
-import { fail, type Result } from "../../base/failure.ts";
+import { fail, ok, type Result } from "../../base/failure.ts";
 import type { Random } from "../../base/random.ts";
 import type { Attempt, AttemptEnd, Link } from "../../client/client.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
-import type { Request } from "../../protocol/request.ts";
+import { hasTimedIncrement, type Request } from "../../protocol/request.ts";
 import { decodeReply, encodeReply } from "../../transport/codec/reply.ts";
 import { encodeRequest } from "../../transport/codec/request.ts";
 import { receiptOf } from "../clients/session.ts";
-import type { Release } from "./release.ts";
+import { type Release, THIS_RELEASE } from "./release.ts";
 import type { Asker } from "./sim_process.ts";
 import type { SimReplica } from "./sim_replica.ts";
 import type { SimWorld } from "./sim_world.ts";
@@ -123,7 +123,12 @@ export function drawDelayMs(random: Random): number {
  * requests.
  */
 export function deliver(replica: SimReplica, id: number, request: Request, asker: Asker): boolean {
-  return replica.request(id, carriedRequest(id, request, replica.release), {
+  const carried = carriedRequest(id, request, replica.release);
+  if (!carried.ok) {
+    asker.onReply(carriedReply(id, carried));
+    return true;
+  }
+  return replica.request(id, carried.value, {
     onReply: (result) => {
       checkTrace(request, result);
       checkSession(request, result);
@@ -133,16 +138,18 @@ export function deliver(replica: SimReplica, id: number, request: Request, asker
   });
 }
 
-/** Encodes a request, and decodes it as `release` does. The previous release knows all requests of this one. */
+/** Encodes a request, and decodes it as `release` does. The previous release lacks only increments with a TTL. */
 function carriedRequest(
   id: number,
   request: Request,
   { parseRequestLine, QUARTET_VERSION }: Release,
-): Request {
+): Result<Request, Failure> {
   const line = encodeRequest(id, request);
   const parsed = parseRequestLine(line);
   const [first] = parsed.ok ? parsed.value : [];
-  if (first?.isRequest) return first.request;
+  if (first?.isRequest) return ok(first.request);
+  const mayRefuse = QUARTET_VERSION !== THIS_RELEASE.QUARTET_VERSION && hasTimedIncrement(request);
+  if (first !== undefined && mayRefuse) return fail(first.failure);
   throw new TypeError(`${QUARTET_VERSION} cannot decode a request: ${line}`);
 }
 

@@ -251,7 +251,7 @@ developerTest(
     await me.run("shop", `! ${LOCAL} -d && ${LOCAL} clean && ! ${LOCAL} -d`);
     assert(!(await me.run("shop", `! ${LOCAL} 3 -d`)).includes("rm -r"));
     await me.run(".", `rm -r ${me.state} && mv ${outOfSight} ${me.state}`);
-  assertEquals(await me.run("shop", "find . -name refused"), "");
+    assertEquals(await me.run("shop", "find . -name refused"), "");
   },
 );
 
