@@ -77,6 +77,22 @@ Deno.test("Unlogged writes alone cause a flush: when they fill the memtable, or 
   }
 });
 
+Deno.test("The keys of a batch count a quarter towards a flush", async () => {
+  const store = await StoreUnderTest.opened({ memoryBytes: 1e9 });
+  const { reader } = store.engine;
+  const [hot, value] = [key("hot"), new Uint8Array()];
+  const flushesAfter = async (batchCount: number): Promise<number> => {
+    for (let batch = 0; batch < batchCount; batch++) {
+      reader.beforeFreeze(OWNER, () => {});
+      for (let i = 0; i < 1000; i++) reader.replace(hot, value);
+    }
+    await settle(store);
+    return store.engine.counters.flushes;
+  };
+  assertEquals(await flushesAfter(199), 0);
+  assertEquals(await flushesAfter(1), 1);
+});
+
 Deno.test("The memtable is backed up while a flush does not end", async () => {
   const store = await StoreUnderTest.opened();
   let count = 0;
