@@ -71,3 +71,31 @@ Deno.test("A tombstone may be gone after its collection (H14)", async () => {
   await apply({ key: KEY, value: encodeCollect(10) });
   assertEquals([store.reader.get(KEY), reports], [undefined, []]);
 });
+
+Deno.test("The bytes that peek and replace return are spoiled by the next read, and the stored value is not", async () => {
+  const { store, apply } = await opened();
+  const { reader } = store;
+  const { value } = version(10, "v");
+  await apply(version(10, "v"));
+  const other = "other" as ByteString;
+  const range = { begin: other, end: `${other}!` as ByteString, countMax: 1, bytesMax: 1 };
+  const snapshot = reader.snapshot();
+  const nextUses = {
+    get: () => reader.get(other),
+    peek: () => reader.peek(other),
+    scan: () => reader.scan(range),
+    replace: () => reader.replace(other, undefined),
+    removeRange: () => reader.removeRange(range),
+    "get of a snapshot": () => snapshot.get(other),
+    "scan of a snapshot": () => snapshot.scan(range),
+    "end of the turn": () => store.flush(),
+  };
+  for (const lend of [() => reader.peek(KEY), () => reader.replace(KEY, value)]) {
+    for (const [name, use] of Object.entries(nextUses)) {
+      const lent = lend();
+      assertEquals(lent, value, name);
+      use();
+      assertEquals(lent, new Uint8Array(value.length).fill(0xff), name);
+    }
+  }
+});

@@ -10,7 +10,7 @@ import type { Block } from "../../../src/storage/table/block.ts";
 import { hashCount, hashOf } from "../../../src/storage/table/bloom.ts";
 import { Cache } from "../../../src/base/cache.ts";
 import { writeTables } from "../../../src/storage/levels/write_tables.ts";
-import { type BlockCache, Table } from "../../../src/storage/table/table.ts";
+import { type BlockCache, lastingValue, Table } from "../../../src/storage/table/table.ts";
 import { TableWriter } from "../../../src/storage/table/table_writer.ts";
 
 const newCache = (): BlockCache => new Cache<number, Block>(1e7, (_place, { bytes }) => bytes.length);
@@ -81,7 +81,7 @@ Deno.test("Gets of large values cache no data blocks, and later gets leave the v
   const cache = new Cache<number, Block>(Infinity, () => 1);
   const table = await Table.open(disk, 7, cache);
   const values = [...entries.keys()].map((key) =>
-    table.get(key, hashOf(key), { blocks: 0, falsePositives: 0 })
+    lastingValue(table.get(key, hashOf(key), { blocks: 0, falsePositives: 0 })!)
   );
   assertEquals(values, [...entries.values()]);
   assertEquals(cache.bytes, 2, "only the filter and the index");
