@@ -87,6 +87,36 @@ Deno.test("Gets of large values cache no data blocks, and later gets leave the v
   assertEquals(cache.bytes, 2, "only the filter and the index");
 });
 
+/** Two tables with the same keys and layout, whose values are filled with 1 and with 2. They share one cache. */
+async function twinTables(numbers: readonly number[], valueBytes: number): Promise<Table[]> {
+  const [disk, cache] = [newDisk(), newCache()];
+  const tables: Table[] = [];
+  for (const [index, table] of numbers.entries()) {
+    const writer = await TableWriter.create(disk, { table, bitsPerKey: 10, sequence: 3 });
+    for (const key of ["k1", "k2"]) writer.add(key as ByteString, new Uint8Array(valueBytes).fill(index + 1));
+    await writer.finish(() => Promise.resolve());
+    tables.push(await Table.open(disk, table, cache));
+  }
+  return tables;
+}
+
+function valueIn(table: Table, key: string): Uint8Array {
+  return table.get(key as ByteString, hashOf(key as ByteString), { blocks: 0, falsePositives: 0 })!;
+}
+
+Deno.test("Tables whose blocks have the same place in the cache return their own values", async () => {
+  const [one, two] = await twinTables([7, 7 + 2 ** 17], 10);
+  assertEquals([one!, two!, one!].map((table) => valueIn(table, "k1")[0]), [1, 2, 1]);
+});
+
+Deno.test("Gets of neighbouring large values read their block once, unless another table was read between them", async () => {
+  const [one, two] = await twinTables([7, 8], 1000);
+  assertEquals([one!, two!, one!].map((table) => valueIn(table, "k1")[0]), [1, 2, 1]);
+  // A read of the closed file would fail, so the index and the filter come from the cache too.
+  one!.close();
+  assertEquals(valueIn(one!, "k2")[0], 1);
+});
+
 Deno.test("Table notices every flipped bit and every cut", async () => {
   const entries = new Map(
     Array.from({ length: 40 }, (_, i) => [`key ${i}`, encodeText(`value ${i}`.repeat(20))]),
