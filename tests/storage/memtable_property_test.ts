@@ -106,6 +106,29 @@ Deno.test("A memtable equals a map while it repacks, and no value that it has ha
   assertEquals(descending, [...model].sort(([a], [b]) => a < b ? 1 : -1));
 });
 
+Deno.test("A memtable keeps many keys in order, and finds the position of any key", () => {
+  const random = new Random(1);
+  const memtable = new Memtable();
+  let model: ByteString[] = [];
+  const draw = () =>
+    random.pick(["", "a", "a\0\0\0\0\0", "a\xff/long/prefix"]) + drawKey(random, 7) as ByteString;
+  for (let round = 0; round < 12; round++) {
+    const added = Array.from({ length: 150 }, draw);
+    if (random.chance(500)) added.sort();
+    for (const key of added) memtable.set(key, DELETED, IS_NEW);
+    const [begin, end] = [draw(), draw()].sort() as [ByteString, ByteString];
+    if (round % 4 === 3) memtable.dropRange({ begin, end });
+    const isDropped = (key: ByteString): boolean => round % 4 === 3 && key >= begin && key < end;
+    model = [...new Set([...model, ...added])].filter((key) => !isDropped(key)).sort();
+    for (const key of [begin, end, ...added.slice(0, 20)]) {
+      assertEquals(memtable.from(key).key, model.find((other) => other >= key), `round ${round}`);
+    }
+    for (const key of model.splice(random.below(model.length), 20)) memtable.drop(key);
+    const descending = Array.from(memtable.before("\xff".repeat(9) as ByteString), ({ key }) => key);
+    assert(descending.reverse().join() === model.join(), `round ${round}`);
+  }
+});
+
 Deno.test("A hot key and short-lived keys do not fill a memtable", () => {
   const memtable = new Memtable();
   const value = new Uint8Array(200);
