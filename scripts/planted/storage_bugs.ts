@@ -5,6 +5,9 @@ const ENGINE = "storage/engine.ts";
 const RECOVERY = "storage/recovery/recovery.ts";
 const ENTRIES = "storage/entries.ts";
 const MEMTABLE = "storage/memtable.ts";
+const TABLE = "storage/table/table.ts";
+const TABLE_TEST = "tests/storage/table/table_test.ts";
+const VALUE_CACHE_TEST = "tests/storage/value_cache_test.ts";
 const RANGE_TEST = "tests/storage/hidden_ranges_test.ts";
 const FRAME = "storage/log/frame.ts";
 const APPLY = "    await synced;\n    this.#answer(batch, this.#merge(batch));\n";
@@ -248,6 +251,30 @@ export const STORAGE_BUGS = {
     }],
     test: "tests/storage/memtable_property_test.ts",
     testName: "sorted on every scan",
+  },
+  /** A filter is asked with the signed hash of the memtable, and rules out keys that its table has. */
+  filter_hash_signed: {
+    changes: [{ file: "storage/table/bloom.ts", find: "let hash = first >>> 0;", put: "let hash = first;" }],
+    test: TABLE_TEST,
+    testName: "finds each key",
+  },
+  /** The cache keeps the old value of a key whose new value a flush has moved to a table. */
+  cache_keeps_replaced_value: {
+    changes: [{ file: "storage/value_cache.ts", find: "this.#entries.has(seek(key).first)", put: "false" }],
+    test: VALUE_CACHE_TEST,
+    testName: "with the same hash",
+  },
+  /** A get returns and caches a view of the buffer that the next read overwrites. */
+  get_keeps_peeked_bytes: {
+    changes: [{ file: TABLE, find: "mayStayView ? value : value.slice()", put: "value" }],
+    test: VALUE_CACHE_TEST,
+    testName: "after reads of other blocks",
+  },
+  /** A table uses its last block again although another table has overwritten it. */
+  overwritten_block_reused: {
+    changes: [{ file: TABLE, find: "last === inScratch && ", put: "" }],
+    test: TABLE_TEST,
+    testName: "neighbouring large values",
   },
   /** A key that has left the memtable is still found there. */
   dropped_key_found: {
