@@ -25,12 +25,13 @@ import type { RecentWrites } from "./eventual/recent_writes.ts";
 import { shownFirst } from "./eventual/siblings.ts";
 import type { Writes } from "./eventual/writes.ts";
 import type { Leaves } from "./merkle/leaves.ts";
-import { WITHOUT_TOKENS } from "./sessions/tokens.ts";
+import { type CausalTokens, WITHOUT_TOKENS } from "./sessions/tokens.ts";
 
 /** The keyspace and the level of a batch that has passed the checks for the fast path. */
 export interface Unit {
   readonly keyspace: Keyspace;
   readonly level: Level;
+  readonly causal: CausalTokens;
 }
 
 interface BatchesOptions {
