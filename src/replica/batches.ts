@@ -23,11 +23,12 @@ import { PutBatch } from "./eventual/put_batch.ts";
 import type { Reads } from "./eventual/reads.ts";
 import type { RecentWrites } from "./eventual/recent_writes.ts";
 import { shownFirst } from "./eventual/siblings.ts";
+import { startWholeGets } from "./eventual/whole_gets.ts";
 import type { Writes } from "./eventual/writes.ts";
 import type { Leaves } from "./merkle/leaves.ts";
-import { type CausalTokens, WITHOUT_TOKENS } from "./sessions/tokens.ts";
+import type { CausalTokens } from "./sessions/tokens.ts";
 
-/** The keyspace and the level of a batch that has passed the checks for the fast path. */
+/** The keyspace, the level and the session of a batch that has passed the checks for the fast path. */
 export interface Unit {
   readonly keyspace: Keyspace;
   readonly level: Level;
@@ -62,7 +63,7 @@ export class Batches {
   putMany(id: RequestId, request: PutManyRequest, unit: Unit | undefined): void {
     const { core: { queue, counters, config }, writes, alone } = this.#options;
     const { entries, after_stamp, deadline_stamp } = request;
-    const batch = new PutBatch(queue, id, entries.length);
+    const batch = new PutBatch(queue, id, entries.length, { hasSession: request.session !== undefined });
     // Only small values take the fast path. A UTF-16 code unit takes at most three bytes in UTF-8, so a value of up
     // to `charsMax` units is within the size limit, and need not be measured.
     const charsMax = Math.min(SMALL_VALUE_BYTES, config.settings.valueBytesMax / 3);
@@ -84,7 +85,7 @@ export class Batches {
         deadlineStamp: deadline_stamp,
         level: unit!.level,
         trace: undefined,
-        causal: WITHOUT_TOKENS,
+        causal: unit!.causal,
         entry: { putMany: batch, at, measure: measures[op]! },
       });
       if (isStarted) counts[op]++;
@@ -94,6 +95,7 @@ export class Batches {
           key: given,
           keyspace: request.keyspace,
           level: request.level,
+          session: request.session,
           after_stamp,
           deadline_stamp,
         });
@@ -109,6 +111,7 @@ export class Batches {
   }
 
   getMany(id: RequestId, request: GetManyRequest, unit: Unit | undefined): void {
+    if (request.whole) return this.#getWhole(id, request, unit);
     const { core, core: { queue, counters }, reads, leaves, recentWrites, alone } = this.#options;
     const { keys } = request;
     const batch = new GetBatch(keys.length, request.versions, (reply) => queue.reply(id, reply));
@@ -150,6 +153,23 @@ export class Batches {
     queue.meter.onBegun(count);
     counters.add("gets", count);
     counters.add("coordinated", count);
+  }
+
+  /** Answers each key of a `get_many` as its own `get` would be answered. */
+  #getWhole(id: RequestId, request: GetManyRequest, unit: Unit | undefined): void {
+    const { core: { queue }, alone } = this.#options;
+    const { keys, keyspace, level, session, answer_chars_max } = request;
+    const answers: Result<Reply, Failure>[] = new Array(keys.length);
+    let openCount = keys.length;
+    const onAnswer = (at: number, answer: Result<Reply, Failure>): void => {
+      answers[at] = answer;
+      if (--openCount === 0) queue.reply(id, { kind: "answers", answers });
+    };
+    const others = unit ? startWholeGets({ ...this.#options, ...unit, onAnswer }, request) : keys.keys();
+    for (const at of others) {
+      const get = { op: "get", key: keys[at]!, keyspace, level, session, answer_chars_max } as const;
+      alone(queue.internalId((answer) => onAnswer(at, answer)), get);
+    }
   }
 }
 

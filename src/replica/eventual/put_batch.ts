@@ -20,6 +20,8 @@ export class PutBatch {
   readonly #queue: EffectQueue;
   readonly #id: RequestId;
   readonly #answers: PutAnswer[];
+  /** With a session, each put needs a whole receipt, because its tokens are its own. */
+  readonly #hasSession: boolean;
   #openCount: number;
   /**
    * The index that follows the last successful put. If the put at this index succeeds next, with the same
@@ -30,7 +32,13 @@ export class PutBatch {
   #isCreated = false;
   #expires: number | undefined;
 
-  constructor(queue: EffectQueue, id: RequestId, count: number) {
+  constructor(
+    queue: EffectQueue,
+    id: RequestId,
+    count: number,
+    { hasSession }: { readonly hasSession: boolean },
+  ) {
+    this.#hasSession = hasSession;
     this.#queue = queue;
     this.#id = id;
     this.#answers = new Array(count);
@@ -57,7 +65,7 @@ export class PutBatch {
     const isCreated = isNew && version.value !== undefined;
     const isShort = at === this.#nextAt && acked === this.#acked && isCreated === this.#isCreated &&
       version.expires === this.#expires && !supersededBy;
-    this.#nextAt = supersededBy ? -1 : at + 1;
+    this.#nextAt = supersededBy || this.#hasSession ? -1 : at + 1;
     this.#acked = acked;
     this.#isCreated = isCreated;
     this.#expires = version.expires;

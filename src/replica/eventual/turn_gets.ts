@@ -89,6 +89,7 @@ export class TurnGets {
       leaves,
       keyspace,
       level,
+      causal: WITHOUT_TOKENS,
       onAgreed: (at, versions, answered) =>
         reads.sendReply(end(at), { versions, required, answered, repaired: [] }),
       onAnswer: (at, answer) => {
