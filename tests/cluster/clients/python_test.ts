@@ -75,6 +75,39 @@ clusterTest(
   },
 );
 
+clusterTest(
+  requiredInCi(WHY_NOT, "The groups of quartet.py's batches count once through kills of the leader"),
+  { replicas: 3, http: true, keyspaces: keyspacesWith(3) },
+  async (cluster) => {
+    await using child = new Deno.Command("python3", {
+      args: [programPath("groups.py"), ...urlsOf(cluster)],
+      env: await installClient(cluster),
+      stdin: "piped",
+      stdout: "piped",
+    }).spawn();
+    let roundCount = 0;
+    const counting = (async () => {
+      for await (const _ of linesOf(child.stdout)) roundCount++;
+    })();
+    const goOn = (): Promise<unknown> => {
+      const before = roundCount;
+      return eventually(() => roundCount > before + 3, { withinMs: 60_000, what: "the batches go on" });
+    };
+    try {
+      for (let kill = 0; kill < 2; kill++) {
+        await goOn();
+        await cluster.kill9(await leaderOf(cluster));
+        await goOn();
+        await cluster.startAll();
+      }
+    } finally {
+      await child.stdin.close();
+      await counting;
+    }
+    assertEquals((await child.status).code, 0);
+  },
+);
+
 /** What `failover.py` has done so far. */
 interface Progress {
   readonly counts: readonly number[];

@@ -581,6 +581,66 @@ class Batches(Case):
         self.ledger.put(self.key, "second")
         self.assertEqual([change.value for change in islice(changes, 2)], ["first", "second"])
 
+    def test_group_is_repeated_whole_and_counts_once(self):
+        keys = [f"{self.key}/{n}" for n in range(50)]
+
+        def plan(path, _):
+            attempts = len(relay.bodies("/batch"))
+            if attempts == 2:
+                self.ledger.put(keys[-1], "second")
+            return "lose the answer" if attempts == 1 else None
+
+        relay = Relay(plan)
+        kv = Client(relay.url, "ledger")
+        results = kv.batch(puts(keys, "first"))
+        first, repeat = relay.bodies("/batch")
+        self.assertEqual((first, "once" in first), (repeat, True))
+        self.assertEqual(len({result["version"]["stamp"] for result in results}), 1)
+        self.assertEqual([kv.get(keys[0]), kv.get(keys[-1])], ["first", "second"])
+
+    def test_bad_write_of_a_group_fails_alone_even_after_a_lost_answer(self):
+        for losses in (0, 1):
+            keys = [f"{self.key}/{losses}/a", "k" * 5000, f"{self.key}/{losses}/b"]
+            with self.assertRaises(QuartetError) as caught:
+                Client(Relay(at("/batch", "lose the answer", losses)).url, "ledger").batch(puts(keys))
+            self.assertEqual([result["error"].definite if "error" in result else None
+                              for result in caught.exception.results], [None, True, None])
+            self.assertEqual(self.ledger.count(f"{self.key}/{losses}/"), 2)
+
+    def test_refused_repeat_of_a_group_is_never_applied_twice(self):
+        for first in ("hold", "lose the answer"):
+            keys = [f"{self.key}/{first}/{n}" for n in range(2)]
+            changes = self.ledger.watch(keys[0])
+            actions = iter([first, refusal(400, "malformed_request")])
+            relay = Relay(lambda path, _: next(actions, None) if path.endswith("/batch") else None)
+            kv = Client(relay.url, "ledger")
+            if first == "hold":
+                kv.batch(puts(keys, "first"))
+                deliver(relay)
+            else:
+                self.assertRaises(OutcomeUnknown, kv.batch, puts(keys, "first"))
+            kv.put(keys[0], "second")
+            self.assertEqual([change.value for change in islice(changes, 2)], ["first", "second"])
+
+    def test_no_group_goes_to_a_replica_that_does_not_offer_them(self):
+        def plan(path, body):
+            if path.endswith("/register"):
+                self.ledger._call("POST", "/register", body)
+                return 200, json.dumps({"registered": body["client"]}).encode()
+
+        relay = Relay(plan)
+        Client(relay.url, "ledger").batch(puts([f"{self.key}/a", f"{self.key}/b"]))
+        [body] = relay.bodies("/batch")
+        self.assertEqual(["once" in each for each in (body, *body["requests"])], [False, True, True])
+
+    def test_many_puts_and_deletes_form_groups_of_their_own(self):
+        relay = Relay()
+        kinds = itertools.cycle([{"op": "put", "value": "v"}, {"op": "delete"}, {"op": "get"}])
+        Client(relay.url, "ledger").batch({**kind, "key": f"{self.key}/{n}"} for n, kind in zip(range(150), kinds))
+        groups = [[each["op"] for each in body["requests"]] for body in relay.bodies("/batch") if "once" in body]
+        self.assertEqual(groups, [["put"] * 50, ["delete"] * 50])
+        self.assertEqual(self.ledger.count(self.key), 50)
+
     def test_eventual_batch_stops_at_an_unknown_outcome(self):
         kv = Client(Relay(at("/batch", "lose the answer")).url, "carts")
         with self.assertRaises(OutcomeUnknown) as caught:
@@ -944,6 +1004,7 @@ class LateWrites(Case):
             "put": lambda kv, key: kv.put(key, "late"),
             "delete": lambda kv, key: kv.delete(key),
             "batch": lambda kv, key: kv.batch(puts([key], "late")),
+            "group": lambda kv, key: kv.batch(puts([f"{key}other", key], "late")),
             "delete_prefix": lambda kv, key: kv.delete_prefix(key),
             "expire": lambda kv, key: kv.expire(key, 0.001),
         }
