@@ -127,7 +127,7 @@ Deno.test("Strong deletes share a request, also between puts", async () => {
 });
 
 Deno.test(
-  { name: "1,000 strong deletes take one entry, with or without once", ignore: FORMAT < 7 },
+  "1,000 strong deletes take one entry, with or without once",
   async () => {
     const http = await registeredApi();
     const keys = keysUpTo(1000);
