@@ -35,7 +35,7 @@ Deno.test("A copy that is written over the existing files is noticed at each sta
 Deno.test("The file is renewed from time to time only if the store has written meanwhile", async () => {
   const disk = newDisk();
   const counters = { ...ENGINE.counters };
-  const birth = new BirthFile(disk.mount(), { ...ENGINE, counters });
+  const birth = new BirthFile(disk.mount(), { reader: ENGINE.reader, counters });
   await birth.renew();
   const before = disk.peek(BIRTH_FILE).slice();
   await birth.renewIfWritten();
