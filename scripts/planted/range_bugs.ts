@@ -36,9 +36,9 @@ export const RANGE_BUGS = {
   range_delete_not_replayed: {
     changes: [{
       file: "replica/strong/state/applied_state.ts",
-      find: "for (const entry of entries) this.#applyNext(entry);",
-      put: "for (const entry of entries) " +
-        'this.#applyNext(entry.command?.op === "delete_range" ? { term: entry.term } : entry);',
+      find: "this.#applyNext(entry);\n    }\n  }\n\n  #countRecovered",
+      put: 'this.#applyNext(entry.command?.op === "delete_range" ? { term: entry.term } : entry);' +
+        "\n    }\n  }\n\n  #countRecovered",
     }],
     draw,
     test,

@@ -14,7 +14,8 @@ export function columnsOf(command: ManyWrites): Columns {
   const { text, lengths } = command;
   const keys: WireKey[] = [];
   const values: string[] = [];
-  for (let at = 0, begin = 0; at < lengths.length; at += 2) {
+  let begin = 0;
+  for (let at = 0; at < lengths.length; at += 2) {
     const middle = begin + lengths[at]!;
     const end = middle + lengths[at + 1]!;
     keys.push(text.slice(begin, middle));

@@ -143,6 +143,7 @@ type NotSent<Op> =
   | "answer_chars_max"
   | "after_origin"
   | "isNumbered"
+  | (Op extends "put_many" | "get_many" ? "session" | "limits_replaced" | "whole" : never)
   | (Op extends "get" ? Exclude<FieldOf<"delete">, FieldOf<"get">> : never);
 
 /** The fields that a parser converts, or that have no effect. */

@@ -5,7 +5,6 @@ import type { Keyspace } from "../../../placement/keyspace.ts";
 import { versionName } from "../../../protocol/version_name.ts";
 import type { Origin } from "../../../versions/version.ts";
 import type { ChangeBatch } from "../../watch/history.ts";
-import type { KeptChange } from "../../watch/kept_change.ts";
 
 export class BatchChanges implements ChangeBatch {
   readonly count: number;
@@ -23,7 +22,7 @@ export class BatchChanges implements ChangeBatch {
     this.#origin = origin;
   }
 
-  list(revision: number): KeptChange[] {
+  list(revision: number): ReturnType<ChangeBatch["list"]> {
     const { keys, values } = columnsOf(this.#command);
     const { stamp } = this.#command;
     const origin = this.#origin;

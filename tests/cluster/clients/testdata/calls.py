@@ -365,6 +365,9 @@ class Arguments(Case):
             minutes = round((kv.read(self.key).expires_ms - result["version"]["wall_ms"]) / 60_000)
             with kv.lock(self.key, ttl=span, wait=span) as lock:
                 self.assertEqual((kv.timeout, minutes, lock._ttl), (5400, 90, 5400))
+            increment = {"op": "increment", "key": f"{self.key}/{span}", "ttl": span}
+            version = kv.txn(then=[increment]).results[0]["version"]
+            self.assertEqual(round((version["expires_ms"] - version["wall_ms"]) / 60_000), 90)
 
     def test_subclasses_mean_their_content(self):
         Word = enum.Enum("Word", {"KEY": self.key, "LEDGER": "ledger", "MAIN": "main", "ONE": "ONE", "TTL": "1h"}, type=str)
