@@ -110,7 +110,9 @@ Deno.test("A batch with once may not replace many large values", async () => {
   const http = await registeredApi();
   const keys = keysUpTo(129);
   await send(http, "ledger", puts(keys, "x".repeat(66_000)));
-  assertEquals(new Set(outcomesOf(await sendGroup(http, puts(keys)))), new Set(["too_large"]));
+  const answer = await sendGroup(http, puts(keys));
+  assertEquals(new Set(outcomesOf(answer)), new Set(["too_large"]));
+  assertEquals(answer.json[0].error.definite, false, "an earlier attempt may have met smaller values");
 });
 
 Deno.test("Strong deletes share a request, also between puts", async () => {

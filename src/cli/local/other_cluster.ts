@@ -58,7 +58,8 @@ export async function refuseOwnPorts(setup: Start, members: readonly Member[]): 
   const holder = await findOwnClusterAt(placesOf(members).map(placeText), { except: setup.configFile });
   const problem = await ownPortsProblem(setup, members, holder);
   const isSibling = holder !== undefined && dirname(holder.file) === dirname(realFile(setup.configFile));
-  if (problem === undefined || isSibling || isGuest(setup.dataDirectory)) return problem;
+  const mayBeHost = holder === undefined && isGuest(setup.dataDirectory);
+  if (problem === undefined || isSibling || mayBeHost) return problem;
   for (const note of refusalNotes(setup.configFile)) {
     if (!attempt(() => writeRefusalNote(note, members))) continue;
     return `${problem}\nUntil this cluster starts, commands and programs here send nothing to its ports. ` +

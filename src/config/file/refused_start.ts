@@ -54,6 +54,13 @@ export function refusedStartHere(): RefusedStart | undefined {
   return undefined;
 }
 
+/** The notes that a successful start on these ports outdates: its own, and those of its neighbours for the same ports. */
+export function outdatedNotes(file: string, ports: readonly number[]): string[] {
+  const neighbours = startedFilesIn(dirname(file))
+    .filter((each) => refusedStartOf(each)?.ports.some((port) => ports.includes(port)));
+  return [file, ...neighbours].flatMap(refusalNotes);
+}
+
 /** The cluster files in a directory for which a start has left something, whatever their names. */
 function startedFilesIn(directory: string): string[] {
   const records = join(directory, ".quartet");

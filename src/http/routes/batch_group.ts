@@ -3,7 +3,7 @@ import { fail, ok, type Result } from "../../base/failure.ts";
 import type { PutRequest } from "../../client/library/joining.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { FINISH_COMMAND } from "../../protocol/format.ts";
+import { needsUpgrade } from "../../protocol/format.ts";
 import type { KeyRequest, Once, PutManyRequest } from "../../protocol/request.ts";
 import { haveSameOptions, takesGroups, writesOf } from "./joined_requests.ts";
 
@@ -13,10 +13,8 @@ const NOT_PLAIN: Failure = {
     'and without "expect", "context", "trace" or a "once" of their own',
 };
 
-const NOT_UPGRADED: Failure = {
-  code: "malformed_request",
-  message: `a batch with "once" needs the new data format; give each write its own, or run ${FINISH_COMMAND}`,
-};
+/** Sends the client to another replica, because this one may be the last to learn that the format has risen. */
+const NOT_UPGRADED: Failure = { ...needsUpgrade('a batch with "once"'), elsewhere: true };
 
 /** The one request for all writes of a group, or the failure of them all. */
 export function groupRequest(

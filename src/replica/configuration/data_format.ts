@@ -52,6 +52,11 @@ export class DataFormat {
     return formatOf(this.#voter.latest) > this.#core.config.format;
   }
 
+  /** Whether the format may rise without a further step of an operator. */
+  get mayRise(): boolean {
+    return this.#isFresh || this.isRising;
+  }
+
   /** Whether a live peer has reported a lower format than this replica's, and so would refuse its commands. */
   get isAhead(): boolean {
     const { config, peers } = this.#core;

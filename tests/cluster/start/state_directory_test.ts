@@ -234,6 +234,19 @@ developerTest("A project whose start was refused sends nothing, until the user u
   await me.assertValue("blog", "first");
 }, await whyNoProgram("git"));
 
+developerTest(
+  "A project whose data is missing is refused too, until any of its clusters starts",
+  async (me) => {
+    await me.run("blog", `${QUARTET} client init --replicas 1 && cp cluster.toml dev.toml`);
+    await me.run("blog", `${LOCAL} --config dev.toml -d && ${LOCAL} --config dev.toml stop`);
+    await me.run("blog", `rm -r "$(${LOCAL} --config dev.toml directory)"`);
+    await me.run("shop", `${LOCAL} 1 -d`);
+    await me.run("blog", `! ${LOCAL} --config dev.toml -d && ! ${python('kv.put("1", "blog")')}`);
+    await me.run("shop", `${LOCAL} stop`);
+    await me.run("blog", `${LOCAL} --data own -d && ${python('kv.put("1", "blog")')}`);
+  },
+);
+
 developerTest("A restore drill beside the running cluster gets other ports", async (me) => {
   await me.run("shop", `${LOCAL} 1 -d && ${CLIENT} put card old && ${CLIENT} backup lab.ndjson.gz`);
   await me.run("shop", `${CLIENT} put card new`);

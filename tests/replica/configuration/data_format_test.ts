@@ -147,19 +147,21 @@ Deno.test(
       changing.ask(leader, { op: "put_many", entries: [[1], [2], [3]] });
       return last() - before;
     };
-    const increment = (): string =>
-      changing.ask(leader, {
-        op: "txn",
-        if: [],
-        then: [{ op: "increment", key: 7, by: 1, ttl_ms: 500 }],
-        else: [],
-      });
+    const timed = {
+      op: "txn",
+      if: [],
+      then: [{ op: "increment", key: 7, by: 1, ttl_ms: 500 }],
+      else: [],
+    } as const;
     assertEquals(entriesOfDeletes(), 3);
-    assertStringIncludes(increment(), "unsupported_version");
+    const stage = changing.cluster.stage(leader);
+    const refusal = stage.reply(stage.request(timed))!;
+    assert(!refusal.ok);
+    assertEquals([refusal.failure.code, refusal.failure.elsewhere], ["unsupported_version", undefined]);
     assertEquals(changing.propose({ content: changing.agreed.content, format: FORMAT }), undefined);
     changing.cluster.tick(1000);
     assertEquals(entriesOfDeletes(), 1);
-    assertEquals(increment(), "then 7=1");
+    assertEquals(changing.ask(leader, timed), "then 7=1");
   },
 );
 

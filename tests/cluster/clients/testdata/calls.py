@@ -639,10 +639,22 @@ class Batches(Case):
     def test_many_puts_and_deletes_form_groups_of_their_own(self):
         relay = Relay()
         kinds = itertools.cycle([{"op": "put", "value": "v"}, {"op": "delete"}, {"op": "get"}])
-        Client(relay.url, "ledger").batch({**kind, "key": f"{self.key}/{n}"} for n, kind in zip(range(150), kinds))
+        operations = [{**kind, "key": f"{self.key}/{n}"} for n, kind in zip(range(300), kinds)]
+        kv = Client(relay.url, "ledger")
+        kv.delete(self.key)
+        kv.batch(operations)
         groups = [[each["op"] for each in body["requests"]] for body in relay.bodies("/batch") if "once" in body]
-        self.assertEqual(groups, [["put"] * 50, ["delete"] * 50])
-        self.assertEqual(self.ledger.count(self.key), 50)
+        self.assertEqual(groups, [["put"] * 100, ["delete"] * 100])
+        self.assertEqual(self.ledger.count(self.key), 100)
+        relay = Relay()
+        Client(relay.url, "items").batch(operations)
+        self.assertEqual(len(relay.bodies("/batch")), 1)
+
+    def test_group_over_large_values_is_sent_singly(self):
+        keys = [f"{self.key}/{n}" for n in range(140)]
+        self.ledger.batch(puts(keys, "x" * 64_000))
+        self.ledger.batch({"op": "delete", "key": key} for key in keys)
+        self.assertEqual(self.ledger.count(self.key), 0)
 
     def test_eventual_batch_stops_at_an_unknown_outcome(self):
         kv = Client(Relay(at("/batch", "lose the answer")).url, "carts")
