@@ -112,7 +112,7 @@ Deno.test("A batch with once may not replace many large values", async () => {
   await send(http, "ledger", puts(keys, "x".repeat(66_000)));
   const answer = await sendGroup(http, puts(keys));
   assertEquals(new Set(outcomesOf(answer)), new Set(["too_large"]));
-  assertEquals(answer.json[0].error.definite, false, "an earlier attempt may have met smaller values");
+  assert(answer.json[0].error.definite === false, "an earlier attempt may have met smaller values");
 });
 
 Deno.test("Strong deletes share a request, also between puts", async () => {
