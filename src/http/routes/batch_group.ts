@@ -13,16 +13,13 @@ const NOT_PLAIN: Failure = {
     'and without "expect", "context", "trace" or a "once" of their own',
 };
 
-/** Sends the client to another replica, because this one may be the last to learn that the format has risen. */
-const NOT_UPGRADED: Failure = { ...needsUpgrade('a batch with "once"'), elsewhere: true };
-
 /** The one request for all writes of a group, or the failure of them all. */
 export function groupRequest(
   parsed: readonly Result<KeyRequest, Failure>[],
   once: Once,
   config: ClusterConfig,
 ): Result<PutManyRequest, Failure> {
-  if (!takesGroups(config)) return fail(NOT_UPGRADED);
+  if (!takesGroups(config)) return fail(needsUpgrade('a batch with "once"'));
   const writes: PutRequest[] = [];
   for (const each of parsed) {
     if (!each.ok) return each;

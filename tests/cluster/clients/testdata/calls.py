@@ -640,15 +640,15 @@ class Batches(Case):
         relay = Relay()
         kinds = itertools.cycle([{"op": "put", "value": "v"}, {"op": "delete"}, {"op": "get"}])
         operations = [{**kind, "key": f"{self.key}/{n}"} for n, kind in zip(range(300), kinds)]
-        kv = Client(relay.url, "ledger")
-        kv.delete(self.key)
-        kv.batch(operations)
+        Client(relay.url, "ledger").batch(operations)
         groups = [[each["op"] for each in body["requests"]] for body in relay.bodies("/batch") if "once" in body]
         self.assertEqual(groups, [["put"] * 100, ["delete"] * 100])
         self.assertEqual(self.ledger.count(self.key), 100)
         relay = Relay()
-        Client(relay.url, "items").batch(operations)
-        self.assertEqual(len(relay.bodies("/batch")), 1)
+        kv = Client(relay.url, "items")
+        kv.delete(self.key)
+        kv.batch(operations)
+        self.assertEqual([len(body["requests"]) for body in relay.bodies("/batch")], [1, 300])
 
     def test_group_over_large_values_is_sent_singly(self):
         keys = [f"{self.key}/{n}" for n in range(140)]
