@@ -9,6 +9,7 @@ import type { Random } from "../../base/random.ts";
 import type { KvClient } from "../../client/library/kv_client.ts";
 import type { Receipt, Reply } from "../../protocol/reply.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
+import { LASTING_TTL_MS } from "../scenario/scenario.ts";
 import { failureOf } from "./invoke.ts";
 import { coversOf } from "./range_log.ts";
 
@@ -18,8 +19,8 @@ const KEY_COUNT = 300;
 /** A range extends by fewer than this many keys to each side of its middle. */
 const REACH = 50;
 
-/** These times to live outlast the run, so that no value expires. */
-const TTLS_MS = [undefined, undefined, 86_400_000, 172_800_000];
+/** These times to live outlast the run and its steps of the clocks, so that no value expires. */
+const TTLS_MS = [undefined, undefined, LASTING_TTL_MS, 2 * LASTING_TTL_MS];
 
 const READ = { level: "LINEARIZABLE" } as const;
 
