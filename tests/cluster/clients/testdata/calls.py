@@ -645,7 +645,7 @@ class Batches(Case):
         self.assertEqual(groups, [["put"] * 100, ["delete"] * 100])
         self.assertEqual(self.ledger.count(self.key), 100)
         relay = Relay()
-        kv = Client(relay.url, "items")
+        kv = Client(relay.url, "main")
         kv.delete(self.key)
         kv.batch(operations)
         self.assertEqual([len(body["requests"]) for body in relay.bodies("/batch")], [1, 300])
