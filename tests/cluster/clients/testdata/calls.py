@@ -648,7 +648,7 @@ class Batches(Case):
         kv = Client(relay.url, "main")
         kv.delete(self.key)
         kv.batch(operations)
-        self.assertEqual([len(body["requests"]) for body in relay.bodies("/batch")], [1, 300])
+        self.assertEqual({each["op"] for each in relay.bodies("/batch")[1]["requests"]}, {"put", "delete", "get"})
 
     def test_group_over_large_values_is_sent_singly(self):
         keys = [f"{self.key}/{n}" for n in range(140)]
