@@ -243,7 +243,8 @@ developerTest(
     await me.run("shop", `${LOCAL} 1 -d`);
     await me.run("blog", `! ${LOCAL} --config dev.toml -d && ! ${python('kv.put("1", "blog")')}`);
     await me.run("shop", `${LOCAL} stop`);
-    await me.run("blog", `${LOCAL} --data own -d && ${python('kv.put("1", "blog")')}`);
+    await me.run("blog", `${LOCAL} --data own -d && ${python('kv.put("1", "blog")')}`)
+      .finally(() => me.run("blog", `${LOCAL} --data own stop`));
   },
 );
 
