@@ -44,7 +44,8 @@ interface Sample {
   readonly countMs: number;
   readonly foldersMs: number | undefined;
   readonly lockMs: number;
-  readonly deleteMs: number;
+  /** Undefined if etcd has given up, as it does with a million keys. */
+  readonly deleteMs: number | undefined;
 }
 
 export async function measureFeatures(given: BenchOptions): Promise<Report> {
@@ -127,7 +128,10 @@ async function takeSample(store: Store, options: BenchOptions): Promise<Sample> 
   // Do not time the first locks, which run while the code is compiled and the store is still busy with the puts.
   await takeLocks();
   const lockMs = await timeOf(takeLocks) / LOCK_COUNT;
-  const deleteMs = await timeOf(jobs.deletePrefix, keyCount);
+  const deleteMs = await timeOf(jobs.deletePrefix, keyCount).catch((error) => {
+    if (store === ETCD && String(error).includes("request timed out")) return undefined;
+    throw error;
+  });
   return { putMs, getMs, overwriteMs, countMs, foldersMs, lockMs, deleteMs };
 }
 

@@ -4,7 +4,7 @@ import type { Bug } from "./bug.ts";
 const draw = { mode: "strong" } as const;
 const test = "tests/replica/strong/delete_range_test.ts";
 const STATE_MACHINE = "replica/strong/state/state_machine.ts";
-const SERVING = "replica/strong/requests/serving.ts";
+const WRITES = "replica/strong/requests/local_writes.ts";
 const KEY_SPANS = "replica/strong/state/key_spans.ts";
 const SPANS_TEST = "tests/replica/strong/state/key_spans_test.ts";
 
@@ -69,9 +69,9 @@ export const RANGE_BUGS = {
   /** The expiry index keeps the entries of a deleted range. */
   stale_expiries_stay: {
     changes: [{
-      file: STATE_MACHINE,
-      find: "noteRangeRemoval(this.#store, this.#keyspace.name, range);",
-      put: "",
+      file: "replica/strong/state/values.ts",
+      find: "if (totals.soonestMs < Infinity)",
+      put: "if (totals.soonestMs < 0)",
     }],
     draw,
     test,
@@ -79,7 +79,7 @@ export const RANGE_BUGS = {
   },
   /** A put enters the log before an earlier range delete that waits for the removal of expired values. */
   put_overtakes_range: {
-    changes: [{ file: SERVING, find: "return this.#order.add(pending, propose);", put: "return propose();" }],
+    changes: [{ file: WRITES, find: "return this.#order.add(pending, propose);", put: "return propose();" }],
     draw,
     test,
     testName: "later writes of the range wait",
@@ -102,6 +102,28 @@ export const RANGE_BUGS = {
   merged_span_keeps_last_key: {
     changes: [{ file: KEY_SPANS, find: "if (span.totals.count > 0) before.last = span.last;", put: "" }],
     draw,
+    test: SPANS_TEST,
+    testName: "agree with a map",
+  },
+  /** A start takes over spans that were stored for other values. */
+  stale_spans_restored: {
+    changes: [{
+      file: "replica/strong/state/raft_store.ts",
+      find: "new Totals(record.values).equals(new Totals(values)) ?",
+      put: "values ?",
+    }],
+    draw,
+    test: "tests/replica/strong/state/applied_state_test.ts",
+    testName: "ignores spans",
+  },
+  /** Joined spans forget when their values expire, so a range counts expired ones. */
+  joined_spans_forget_expiry: {
+    changes: [{
+      file: "replica/strong/state/totals.ts",
+      find: "if (sign === 1) this.",
+      put: "if (sign === -1) this.",
+    }],
+    draw: { ...draw, expiry: true },
     test: SPANS_TEST,
     testName: "agree with a map",
   },

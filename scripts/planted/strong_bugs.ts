@@ -412,9 +412,9 @@ export const STRONG_BUGS = {
   },
   count_includes_expired: {
     changes: [{
-      file: "replica/strong/requests/counts.ts",
-      find: '"needless" : "due"',
-      put: '"needless" : "needless"',
+      file: "replica/strong/requests/local_reads.ts",
+      find: 'level === "ONE" ? [] : [range]',
+      put: "[]",
     }],
     draw: { ...STRONG_PROGRAMS, expiry: true },
     test: "tests/replica/strong/count_test.ts",
@@ -434,8 +434,8 @@ export const STRONG_BUGS = {
   flush_without_applied_record: {
     changes: [{
       file: "replica/strong/state/applied_state.ts",
-      find: "      this.#writeState();\n      if (this.#awaitedFreezes",
-      put: "      if (this.#awaitedFreezes",
+      find: "      this.#writeState();\n      if (!this.#isIncomplete)",
+      put: "      if (!this.#isIncomplete)",
     }],
     draw: STRONG,
     test: "tests/replica/strong/state/applied_state_test.ts",

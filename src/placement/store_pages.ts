@@ -33,7 +33,7 @@ export function firstBatchOf<T>(
 }
 
 /** All entries of a range. */
-export function* entriesOf(store: StoreReader, { begin, end }: KeyRange): Iterable<StoreWrite> {
+export function* entriesOf(store: Pick<StoreReader, "scan">, { begin, end }: KeyRange): Iterable<StoreWrite> {
   for (let next = begin; next < end;) {
     const page = store.scan({ begin: next, end, ...PAGE });
     next = endOf(page, end);

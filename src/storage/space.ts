@@ -57,6 +57,8 @@ export class Space implements DiskSpace {
    * to the reserve, so they do not reduce `spareBytes`.
    */
   doubledBytes = 0;
+  /** See `DiskSpace`. */
+  pinnedBytes = 0;
 
   constructor(options: SpaceOptions) {
     this.#options = options;
@@ -101,7 +103,7 @@ export class Space implements DiskSpace {
    * half of the spare space. The other half is left for puts.
    */
   get compactionBytes(): number {
-    return this.#stepBytes + Math.max(0, this.spareBytes) / 2;
+    return this.#stepBytes + Math.max(0, this.spareBytes - this.pinnedBytes) / 2;
   }
 
   /** Whether the disk is nearly full. */

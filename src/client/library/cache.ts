@@ -1,6 +1,6 @@
 /** The keys with a prefix in the memory of a program, where a watch keeps them up to date. @module */
 import { onAbort, unlessAborted } from "../../base/abort.ts";
-import { FIRST_CURSOR } from "../../protocol/cursor.ts";
+import { FIRST_CURSOR, isInsideEntry, parseCursor } from "../../protocol/cursor.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Change, Sibling } from "../../protocol/reply.ts";
 import { wallMsOf } from "../../versions/stamp.ts";
@@ -39,6 +39,8 @@ class Cache implements ReadonlyMap<string, string> {
   readonly #calls: Calls;
   /** Undefined before the first load, and after a lasting error. */
   #entries: Entries | undefined;
+  /** The changes that have arrived since the cursor was last between two entries of the log. */
+  #heldBack: { readonly key: string; readonly values: readonly Cached[] }[] = [];
   /** The last failure since the last load. */
   #failure: Failure | undefined;
   /** Resolves when a load has ended, with entries or with a lasting error. */
@@ -154,11 +156,15 @@ class Cache implements ReadonlyMap<string, string> {
     }
   }
 
-  async #apply({ changes, next, isStale }: WatchBatch, entries: Entries): Promise<void> {
+  async #apply({ changes, next, isReset, isStale }: WatchBatch, entries: Entries): Promise<void> {
     const changed = changes.map((change) => ({ key: String(change.key), values: valuesOf(change) }));
     const hasTtl = changed.some(({ values }) => values.some(({ expires_ms }) => expires_ms !== undefined));
     if (hasTtl && this.#offsetMs === undefined) await this.#readClock();
-    for (const { key, values } of changed) {
+    if (isReset) this.#heldBack = [];
+    for (const change of changed) this.#heldBack.push(change);
+    // Wait for the rest of a range delete. Otherwise readers would see it half done.
+    if (next !== FIRST_CURSOR && isInsideEntry(parseCursor(next)!)) return;
+    for (const { key, values } of this.#heldBack.splice(0)) {
       if (values.length === 0) entries.delete(key);
       else entries.set(key, values);
     }

@@ -123,7 +123,7 @@ async function* eventsOf(
         if (request.op !== "watch") return ask(request).then(withSharedValues);
         const lastedMs = Math.round(performance.now() - begunMs);
         const waitMs = request.wait_ms ?? Math.min(WAIT_MS_MAX, Math.max(WAIT_MS_MIN, lastedMs));
-        return ask({ ...request, wait_ms: waitMs, isNumbered: true }).then(withSharedValues);
+        return ask({ ...request, wait_ms: waitMs, numbered: true }).then(withSharedValues);
       },
       pause: () => Promise.resolve(),
       onFailure: (why) => {

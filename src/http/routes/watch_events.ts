@@ -1,9 +1,8 @@
 /** Encodes the changes of a watch as events that clients can read line by line. @module */
 import { Buffer } from "node:buffer";
 import type { WatchBatch } from "../../client/watch.ts";
-import { type Cursor, encodeCursor, FIRST_CURSOR, parseCursor } from "../../protocol/cursor.ts";
+import { encodeCursor, FIRST_CURSOR, parseCursor, type Place } from "../../protocol/cursor.ts";
 import type { NumberedChange } from "../../protocol/reply.ts";
-import type { WireKey } from "../../protocol/request.ts";
 import { hasShared, type JsonParts, jsonParts } from "../../transport/codec/shared_json.ts";
 import { oneLine, sharedBytes } from "../server/event_stream.ts";
 
@@ -16,8 +15,8 @@ const CHANGES_BYTES_MAX = 60 * 1024;
 /** Changes that belong in one event, as JSON with commas between them. */
 interface Group {
   readonly revision: number | undefined;
-  /** Set if the group is one delete of a range. */
-  readonly rangeKey: WireKey | undefined;
+  /** The cursor after the group, if that is one change of a range delete or of a batch. */
+  readonly inside: Omit<Place, "revision"> | undefined;
   readonly parts: JsonParts[number][];
 }
 
@@ -40,9 +39,7 @@ export function* batchEvents(
     if (texts.length > 0 && bytes + size > CHANGES_BYTES_MAX) {
       // A client resumes from the cursor `next`. If this event ends in the middle of a listing of the current values,
       // send `FIRST_CURSOR`, which starts the listing again, because no cursor can point into a listing.
-      const next = isListing
-        ? FIRST_CURSOR
-        : encodeCursor({ ...parseCursor(batch.next)!, ...positionBetween(previous!, group) });
+      const next = isListing ? FIRST_CURSOR : cursorBetween(previous!, group, batch.next);
       yield eventOf(texts, { ...batch, next, isReset });
       isReset = false;
       texts = [];
@@ -55,16 +52,21 @@ export function* batchEvents(
   yield eventOf(texts, { ...batch, isReset });
 }
 
-function positionBetween(previous: Group, { revision }: Group): Pick<Cursor, "revision" | "key"> {
-  if (previous.revision === revision) return { revision: revision!, key: String(previous.rangeKey) };
-  return { revision: revision! - 1, key: undefined };
+/** The cursor between two groups of a batch whose own cursor is `next`. */
+function cursorBetween(previous: Group, group: Group, next: string): string {
+  const { history, isStale } = parseCursor(next)!;
+  const revision = group.revision!;
+  const place = previous.revision === revision
+    ? { revision, ...previous.inside }
+    : { revision: revision - 1 };
+  return encodeCursor({ ...place, history, isStale });
 }
 
 /**
  * Groups the changes that must stay in one event: those with the same revision (position in the keyspace's history),
- * such as the writes of a transaction. If the watch was forwarded to another replica, its changes have no revisions,
- * and so form a single group. In a listing of the current values, each value is a group of its own, and so is each
- * delete of a range.
+ * such as the writes of a transaction. If the watch was forwarded to a replica of the previous release, its changes
+ * have no revisions, and so form a single group. In a listing of the current values, each value is a group of its own,
+ * and so is each change of a range delete or of a batch.
  */
 function* groupsOf(
   changes: readonly NumberedChange[],
@@ -74,17 +76,22 @@ function* groupsOf(
   for (const change of changes) {
     const { revision } = change;
     const parts = hasShared(change) ? jsonParts((hide) => jsonOf(hide(change))) : [jsonOf(change)];
-    const rangeKey = change.isOfRange && change.key;
-    const isAlone = rangeKey !== undefined || (isListing && revision === undefined);
+    const inside = placeInEntry(change);
+    const isAlone = inside !== undefined || (isListing && revision === undefined);
     if (last === undefined || isAlone || last.revision !== revision) {
       if (last !== undefined) yield last;
-      last = { revision, rangeKey, parts: [...parts] };
+      last = { revision, inside, parts: [...parts] };
     } else last.parts.push(",", ...parts);
   }
   if (last !== undefined) yield last;
 }
 
-function jsonOf({ revision: _, isOfRange: __, ...change }: NumberedChange): string {
+function placeInEntry({ key, of_range, position }: NumberedChange): Group["inside"] {
+  if (of_range) return { key: String(key) };
+  return position === undefined ? undefined : { position };
+}
+
+function jsonOf({ revision: _, of_range: __, position: ___, ...change }: NumberedChange): string {
   return oneLine(JSON.stringify(change));
 }
 

@@ -25,7 +25,7 @@ const TOMBSTONE_BYTES = 128;
 
 /** Checks writes against the disk space of one replica. */
 export class DiskGuard {
-  #space: DiskSpace = { spareBytes: Infinity, marginBytes: 0 };
+  #space: DiskSpace = { spareBytes: Infinity, marginBytes: 0, pinnedBytes: 0 };
   #store: StoreReader | undefined;
   readonly #waitingBytes: () => number;
   #reservedBytes = 0;
@@ -54,6 +54,11 @@ export class DiskGuard {
   /** The space beyond `spareBytes`, for writes that must succeed on a full disk; see `DiskSpace`. */
   get marginBytes(): number {
     return this.#space.marginBytes;
+  }
+
+  /** See `DiskSpace`. */
+  get pinnedBytes(): number {
+    return this.#space.pinnedBytes;
   }
 
   /** Whether all puts are refused. */

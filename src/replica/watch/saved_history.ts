@@ -27,19 +27,23 @@ export function newestOf(
 }
 
 function newestWithin(history: WatchHistory, bytesMax: number): { saved: SavedHistory; bytes: number } {
-  const all = [...history.after(history.since)];
+  const newest: KeptChange[] = [];
   let since = history.since;
   let bytes = 0;
-  for (const change of all.toReversed()) {
+  for (const kept of [...history.after(since)].reverse()) {
+    // Save a large range without its keys if they do not fit, so that only the watches of that range start over.
+    const listed = history.withKeys(kept);
+    const change = listed === kept || bytes + sizeOf(listed) <= bytesMax ? listed : kept;
     const size = sizeOf(change);
     if (bytes + size > bytesMax) {
       since = change.revision;
       break;
     }
+    newest.push(change);
     bytes += size;
   }
   // A revision is saved with all its changes, or not at all.
-  const changes = all.filter(({ revision }) => revision > since);
+  const changes = newest.filter(({ revision }) => revision > since).reverse();
   return { saved: { name: history.name, since, revision: history.revision, changes }, bytes };
 }
 

@@ -24,7 +24,7 @@ Deno.test("With an index a watch finds the same changes as without, while the hi
     Array.from({ length: random.below(4) }, () => random.pick([..."ab"])).join("") as ByteString;
   for (let revision = 1; revision < 1000; revision++) {
     history.begin(revision);
-    if (random.chance(200)) history.addRemoved({ begin: drawKey(), end: drawKey() }, undefined, ENDLESS);
+    if (random.chance(200)) history.addRemoved({ begin: drawKey(), end: drawKey() }, 1, undefined, ENDLESS);
     else for (let count = random.below(3); count > 0; count--) history.add(drawKey(), {});
     const wanted = { storeKey: drawKey(), isPrefix: random.chance(500) };
     const after = random.between(history.since, revision + 1);

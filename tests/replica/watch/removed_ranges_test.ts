@@ -6,9 +6,9 @@ import { WATCH_BEHIND_MS, WATCH_CHANGES_MAX } from "../../../src/protocol/limits
 import { HistoryMemory, WatchHistory } from "../../../src/replica/watch/history.ts";
 
 const MIB = 1024 * 1024;
-const HAS_SPACE = { lacksSpace: false };
+const HAS_SPACE = { needsPinnedSpace: false };
 
-/** A history, and a store in which each range has more keys than a page holds. */
+/** A history, and a store in which each range has more keys than a history keeps. */
 class Stage {
   readonly memory = new HistoryMemory(10 * MIB);
   readonly history = new WatchHistory(this.memory);
@@ -25,7 +25,7 @@ class Stage {
     };
     this.open.add(prefix);
     this.history.begin(this.history.revision + 1);
-    this.history.addRemoved({ begin, end: `${prefix}~` as ByteString }, undefined, {
+    this.history.addRemoved({ begin, end: `${prefix}~` as ByteString }, WATCH_CHANGES_MAX + 1, undefined, {
       snapshotKeys: () => snapshot,
     });
   }
@@ -52,7 +52,7 @@ Deno.test("A snapshot ends after its time, on a full disk, at a compact, and wit
     ["before its time", ({ removed }) => removed.tick(WATCH_BEHIND_MS - 1, HAS_SPACE), ["idle", "read"]],
     ["its time", ({ removed }) => removed.tick(WATCH_BEHIND_MS, HAS_SPACE), ["read"]],
     ["the reader's time", ({ removed }) => removed.tick(1000 + WATCH_BEHIND_MS, HAS_SPACE), []],
-    ["a full disk", ({ removed }) => removed.tick(1000, { lacksSpace: true }), []],
+    ["a full disk", ({ removed }) => removed.tick(1000, { needsPinnedSpace: true }), []],
     ["a compact", ({ removed }) => removed.onCompact(2000), ["read"]],
     ["soon after a compact", ({ removed }) => {
       removed.onCompact(2000);

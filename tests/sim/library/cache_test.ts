@@ -97,3 +97,14 @@ Deno.test("A cache reports a lasting error at once, and siblings when they are r
   assert(carts.has("ann"));
   assertThrows(() => carts.get("ann"), QuartetError, "siblings");
 });
+
+Deno.test("A cache never shows a range delete half done", async () => {
+  await using cluster = await SimCluster.start(SETUP);
+  const kv = await cluster.connect();
+  await Promise.all(Array.from({ length: 3000 }, (_, at) => kv.put(`flag/${at}`, "1")));
+  const flags = await kv.cache("flag/");
+  const sizes = new Set([flags.size]);
+  const deletion = kv.deletePrefix("flag/");
+  await cluster.until(() => sizes.add(flags.size).has(0));
+  assertEquals([await deletion, [...sizes]], [3000, [3000, 0]]);
+});

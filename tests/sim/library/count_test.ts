@@ -1,5 +1,6 @@
 /** Tests of the requests that the library's `count` sends. @module */
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertLess, assertRejects } from "@std/assert";
+import { QuartetError } from "../../../src/client/library/quartet_error.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 
 Deno.test("The library counts a strong keyspace with one request, also as its first call, and folders by pages", async () => {
@@ -27,4 +28,29 @@ Deno.test("The library counts a strong keyspace with one request, also as its fi
   const reader = await cluster.connect({ keyspace: "main" });
   assertEquals(await reader.count({ separator: "/" }), 2);
   assertEquals(await reader.keyspace("loose").count({ after: "a/1" }), 2);
+});
+
+Deno.test("The timeout_ms of a count limits all its requests together, and without it a count goes on", async () => {
+  await using cluster = await SimCluster.start({
+    replicas: 3,
+    keyspace: { main: { mode: "strong", keys: "text" } },
+    network: { sites: ["a", "b", "c"], distance_ms: 70, far_ms: 2 },
+  });
+  const kv = await cluster.connect({ timeout_ms: 1500 });
+  const dueMs = cluster.nowMs + 8000;
+  for (let first = 0; first < 16_000; first += 2000) {
+    const puts = Array.from(
+      { length: 2000 },
+      (_, at) => ({ op: "put", key: `a/${first + at}`, value: "" } as const),
+    );
+    await kv.batch(puts, { ttl_ms: Math.round(dueMs - cluster.nowMs) });
+  }
+  await cluster.advance(dueMs + 300 - cluster.nowMs);
+  const beganMs = cluster.nowMs;
+  const patient = kv.count("a/");
+  const error = await assertRejects(() => kv.count("a/", { timeout_ms: 1000 }), QuartetError);
+  assertEquals(error.code, "timeout");
+  assertLess(cluster.nowMs - beganMs, 1100);
+  assertEquals(await patient, 0);
+  assertLess(1500, cluster.nowMs - beganMs);
 });

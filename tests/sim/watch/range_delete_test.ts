@@ -115,20 +115,34 @@ Deno.test("A cursor inside a range works on every replica, also on one that lags
   assertEquals(await rest(cluster, { after: built }), deletes(keys), "the cursor of an earlier revision");
 });
 
+const EVENTS: Record<string, (cluster: SimCluster) => Promise<void>> = {
+  time: (cluster) => cluster.advance(WATCH_BEHIND_MS + 2000),
+  compact: (cluster) => send(cluster, { op: "compact" }),
+  restart: (cluster) => {
+    cluster.fault({ kind: "stop", replicas: ["r1"], forMs: 100 });
+    return cluster.advance(3000);
+  },
+};
+
+Deno.test("The keys of a range that is among the recent changes outlast a minute, a compact and a restart", async () => {
+  const keys = keysOf("a/", 3 * PUT_MANY_MAX);
+  for (const [name, happen] of Object.entries(EVENTS)) {
+    await using cluster = await start();
+    const after = await deleted(cluster, keys);
+    await happen(cluster);
+    assert(await rest(cluster, { after }) === deletes(keys), name);
+    assertEquals(await rest(cluster, { after, prefix: "a/0201" }), deletes(keys.slice(2010, 2020)), name);
+  }
+});
+
 Deno.test("Once the keys of a large range are gone, only the watches that overlap it start over", async () => {
-  const keys = keysOf("a/", PUT_MANY_MAX + 1);
-  const events: Record<string, (cluster: SimCluster) => Promise<void>> = {
-    time: (cluster) => cluster.advance(WATCH_BEHIND_MS + 2000),
-    compact: (cluster) => send(cluster, { op: "compact" }),
-    restart: (cluster) => {
-      cluster.fault({ kind: "stop", replicas: ["r1"], forMs: 100 });
-      return cluster.advance(3000);
-    },
-  };
-  for (const [name, happen] of Object.entries(events)) {
+  const keys = keysOf("a/", WATCH_CHANGES_MAX - 1);
+  for (const [name, happen] of Object.entries(EVENTS)) {
+    if (name === "compact") continue;
     await using cluster = await start();
     await fill(cluster, ["b/1", "b/2"]);
     const after = await deleted(cluster, keys);
+    // With these two keys, the first range is no longer among the recent changes.
     await send(cluster, { op: "delete_range", prefix: "b/" });
     await happen(cluster);
     const found = [];
@@ -138,6 +152,24 @@ Deno.test("Once the keys of a large range are gone, only the watches that overla
       found.push(await rest(cluster, { ...wanted, after }));
     }
     assertEquals(found, ["lost", "lost", "lost", "-b/1,-b/2", "-b/2", ""], name);
+  }
+});
+
+Deno.test("The tables that deleted ranges keep for watches never make a replica refuse a put", async () => {
+  const segment = 256 * 1024;
+  const settings = { segment_bytes: segment, value_bytes_max: 65_536, store_memory_bytes: 24 * segment };
+  const keyspace = { main: { keys: "text", mode: "strong" } };
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace, settings });
+  cluster.fault({ kind: "full_disk", replicas: ["r1"], growthBytes: 20 * segment, bytes: 1e12, forMs: 1e7 });
+  await cluster.advance(1000);
+  const keys = keysOf("a/", WATCH_CHANGES_MAX + 1);
+  for (let round = 0; round < 7; round++) {
+    for (let at = 0; at < keys.length; at += 500) {
+      await send(cluster, { op: "put_many", entries: keys.slice(at, at + 500).map((key) => [key, "value"]) });
+      await cluster.advance(20);
+    }
+    await send(cluster, { op: "delete_range", prefix: "a/" });
+    await cluster.advance(1500);
   }
 });
 
@@ -183,7 +215,7 @@ Deno.test("The events of a range delete have short lines, and each resumes after
   const keys = keysOf("a/", PUT_MANY_MAX + 1);
   const after = await deleted(cluster, keys);
   const { changes, next } = (await poll(cluster, { after, revisions: true }))!;
-  const batch = { changes: changes.map((change) => ({ ...change, isOfRange: true })), next };
+  const batch = { changes: changes.map((change) => ({ ...change, of_range: true })), next };
   const events = [...batchEvents({ ...batch, isReset: false, isStale: false }, after)].map(String);
   assert(events.length > 1 && events.every(({ length }) => length < 64 * 1024));
   let count = 0;

@@ -142,7 +142,7 @@ type TypeOf<Op, R = Request> = R extends { op: infer Ops } ? (Op extends Ops ? R
 type NotSent<Op> =
   | "answer_chars_max"
   | "after_origin"
-  | "isNumbered"
+  | "numbered"
   | (Op extends "put_many" | "get_many" ? "session" | "limits_replaced" | "whole" : never)
   | (Op extends "get" ? Exclude<FieldOf<"delete">, FieldOf<"get">> : never);
 

@@ -1,6 +1,6 @@
 /**
- * Keeps the order of writes on a leader. A range delete waits until the expired values of its range are removed, and
- * the later writes of its keys must not enter the log before it. Otherwise it would erase them.
+ * Keeps the order of writes on a leader. A range delete waits for the work on its range (`range_jobs.ts`), and the
+ * later writes of its keys must not enter the log before it. Otherwise it would erase them.
  * @module
  */
 import { mark } from "../../../base/mark.ts";

@@ -34,6 +34,7 @@ export class BatchChanges implements ChangeBatch {
       const version = expires === undefined ? lasting : versionName({ stamp, origin, expires });
       return {
         revision,
+        position: at + 1,
         storeKey: this.#keyspace.storeKey(parsed.value),
         state: { value: values[at], version },
       };

@@ -13,8 +13,11 @@
  * apply each entry alike.
  * @module
  */
+import type { ByteString } from "../../../base/bytes.ts";
 import type { LogEntry } from "../../../consensus/messages.ts";
 import type { Command, StoredValue } from "../../../messages/command.ts";
+import { isInRange } from "../../../placement/store_pages.ts";
+import type { KeyRange } from "../../../ports.ts";
 import type { Operation, WireKey } from "../../../protocol/request.ts";
 import { type Stamp, wallMsOf } from "../../../versions/stamp.ts";
 import type { Core } from "../../core/core.ts";
@@ -66,11 +69,17 @@ export function leasesIn(command: Command | undefined): LeaseWrite[] {
   });
 }
 
-/** The leases in one state, each with the monotonic time before which it must not expire. */
+interface Held {
+  readonly storeKey: ByteString;
+  /** The monotonic time before which the lease must not expire. */
+  readonly endMs: number;
+  readonly leaseStamp: Stamp;
+}
+
+/** The leases in one state. */
 export class HeldLeases {
   readonly #core: Pick<Core, "queue" | "config">;
-  readonly #endsMs = new Map<WireKey, number>();
-  readonly #leaseStamps = new Map<WireKey, Stamp>();
+  readonly #held = new Map<WireKey, Held>();
   #begunMs = 0;
   /** The wall clock minus the monotonic clock, at `#begunMs`. */
   #firstOffsetMs = 0;
@@ -90,53 +99,49 @@ export class HeldLeases {
     this.#offsetMs = this.#firstOffsetMs;
   }
 
-  /** Finds the leases in the log again after a restart. `get` reads the stored state. */
-  recover(entries: readonly LogEntry<Command>[], get: (key: WireKey) => StoredValue | undefined): void {
-    for (const lease of entries.flatMap(({ command }) => leasesIn(command))) {
-      const isOver = this.#latestEndMs(lease.expires, this.#offsetMs) <= this.#begunMs;
-      if (!isOver && get(lease.key)?.stamp === lease.stamp) this.add(lease);
-    }
+  /** The leases in the log whose time may not be over after a restart. */
+  foundIn(entries: readonly LogEntry<Command>[]): LeaseWrite[] {
+    const leases = entries.flatMap(({ command }) => leasesIn(command));
+    return leases.filter(({ expires }) => this.#latestEndMs(expires, this.#offsetMs) > this.#begunMs);
   }
 
   /** Starts the time of a lease that has just been applied. */
-  add({ key, expires, leaseMs, leaseStamp }: LeaseWrite): void {
-    this.#leaseStamps.set(key, leaseStamp);
+  add({ key, expires, leaseMs, leaseStamp }: LeaseWrite, storeKey: ByteString): void {
     const { wallMs, monotonicMs } = this.#core.queue.now;
     // Follow a forward step once the log has a lease from after it, because all later leases are from after it too.
     // Otherwise the steady clock would stay behind for good, and limit nothing.
     const writtenOffsetMs = expires - leaseMs - monotonicMs;
     this.#offsetMs = Math.min(wallMs - monotonicMs, Math.max(this.#offsetMs, writtenOffsetMs));
-    this.#endsMs.set(key, Math.min(monotonicMs + leaseMs, this.#latestEndMs(expires, this.#offsetMs)));
+    const endMs = Math.min(monotonicMs + leaseMs, this.#latestEndMs(expires, this.#offsetMs));
+    this.#held.set(key, { storeKey, endMs, leaseStamp });
   }
 
   /** Forgets the lease of a key that has changed, if it had one. */
   delete(key: WireKey): void {
-    if (this.#endsMs.size === 0) return;
-    this.#endsMs.delete(key);
-    this.#leaseStamps.delete(key);
+    if (this.#held.size > 0) this.#held.delete(key);
   }
 
-  /** Forgets the leases of a range that was deleted. */
-  deleteWhere(isDeleted: (key: WireKey) => boolean): void {
-    for (const key of this.#endsMs.keys()) if (isDeleted(key)) this.delete(key);
+  /** Forgets the leases of a range that was deleted. Looks at all leases, and so is only for large ranges. */
+  deleteRange(range: KeyRange): void {
+    for (const [key, { storeKey }] of this.#held) if (isInRange(range, storeKey)) this.#held.delete(key);
   }
 
   /** The `leaseStamp` of the key's lease; undefined if it has none, or this member has not seen its last write. */
   leaseStampOf(key: WireKey): Stamp | undefined {
-    return this.#leaseStamps.get(key);
+    return this.#held.get(key)?.leaseStamp;
   }
 
   /** How long a value must not expire yet, whatever the wall clocks show; 0 if it is no lease, or its time is over. */
   leftMs(key: WireKey, value: Expiring | undefined): number {
-    const endMs = this.#endsMs.get(key) ?? this.#foundEndMs(key, value);
+    const endMs = this.#held.get(key)?.endMs ?? this.#foundEndMs(key, value);
     return Math.max(0, endMs - this.#core.queue.now.monotonicMs);
   }
 
   /** Tells which values of the present state must not expire at this moment, also after the state has changed. */
   freeze(): IsHeld {
     const { monotonicMs } = this.#core.queue.now;
-    const endsMs = new Map(this.#endsMs);
-    return (key, value) => (endsMs.get(key) ?? this.#foundEndMs(key, value)) > monotonicMs;
+    const held = new Map(this.#held);
+    return (key, value) => (held.get(key)?.endMs ?? this.#foundEndMs(key, value)) > monotonicMs;
   }
 
   /** The end of a value whose write this member has not seen. Only a lock can then be told from other values. */

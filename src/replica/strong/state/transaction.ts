@@ -70,6 +70,7 @@ export function evaluate(command: TransactionCommand, origin: Origin, values: Va
   );
   if (invalid !== undefined) return obstructed("not_integer", invalid.key);
   const succeeded = command.if.every((condition) => isMet(condition, values.get(condition.key)));
+  const operations = succeeded ? command.then : command.else;
   const writes = new Map<WireKey, Written>();
   const results: OperationOutcome[] = [];
   let bytes = 0;
@@ -84,7 +85,10 @@ export function evaluate(command: TransactionCommand, origin: Origin, values: Va
   };
   const deleteRange = (range: RangeBounds): OperationOutcome | Obstacle => {
     const before = deletedCount;
-    for (const { key, chars } of values.entriesIn(range, [...writes.keys()])) {
+    const writtenKeys = operations.flatMap((each) =>
+      each.op !== "delete_range" && writes.has(each.key) ? each.key : []
+    );
+    for (const { key, chars } of values.entriesIn(range, writtenKeys)) {
       readChars += chars;
       if (readChars > TRANSACTION_RANGE_CHARS_MAX) return "too_many_keys";
       const isGone = writes.has(key) && writes.get(key)!.value === undefined;
@@ -100,7 +104,6 @@ export function evaluate(command: TransactionCommand, origin: Origin, values: Va
     if (written !== "nothing") writes.set(operation.key, written);
     return result;
   };
-  const operations = succeeded ? command.then : command.else;
   for (const operation of operations) {
     const result = operation.op === "delete_range" ? deleteRange(operation) : runOnKey(operation);
     if (typeof result === "string") return obstructed(result, labelOf(operation));

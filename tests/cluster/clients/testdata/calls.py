@@ -756,6 +756,17 @@ class Caches(Case):
             with idle_without_threads(6):
                 until(lambda: list(cache) == ["b"])
 
+    def test_cache_shows_no_entry_half_done_and_drops_the_half_at_a_reset(self):
+        begun = event("1.a", "a", "b", "c", reset=True) + event("2.a.YQ", "-a")
+        for rest, expected in ((event("2.a", "-b"), ["c"]), (event("1.b", "a", "d", reset=True), ["a", "d"])):
+            is_half_read, may_end = threading.Event(), threading.Event()
+            with streaming(begun, lambda: (is_half_read.set(), may_end.wait(), rest)[2], *[""] * 1000) as kv:
+                cache = kv.cache()
+                self.assertTrue(cache and is_half_read.wait(20))
+                self.assertEqual(list(cache), ["a", "b", "c"])
+                may_end.set()
+                until(lambda: list(cache) == expected)
+
     def test_cache_leaves_a_silent_replica(self):
         self.main.put(self.key, "v")
         with socket.create_server(("127.0.0.1", 0)) as silent:

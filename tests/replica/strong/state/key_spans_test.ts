@@ -46,10 +46,13 @@ class Stage {
     }, this.#spanKeys);
   }
 
-  restart(): void {
+  restart({ keepsSpans = false } = {}): void {
     const { record } = this.values.totals!;
+    const spans = keepsSpans
+      ? JSON.parse(JSON.stringify({ spans: this.values.spans.toRecords() })).spans
+      : undefined;
     this.values = this.#open();
-    this.values.recover(record);
+    this.values.recover(record, spans);
   }
 
   put(number: number, value: string | undefined, expires?: number): void {
@@ -69,17 +72,29 @@ class Stage {
     }
   }
 
+  /** The store keys whose values expire by `untilMs`. */
+  findDue({ begin, end }: KeyRange, untilMs: number): ByteString[] {
+    const keys: ByteString[] = [];
+    while (begin < end) {
+      this.values.spans.endTurn();
+      const found = this.values.spans.findDue({ begin, end }, untilMs);
+      keys.push(...found.keys);
+      begin = found.next;
+    }
+    return keys;
+  }
+
   /** Counts turn by turn. Returns the count, and the most that a turn has read. */
   countInTurns(range: KeyRange): { count: number; keysMax: number; bytesMax: number } {
     let keysMax = 0;
     let bytesMax = 0;
     for (let turns = 0; turns < 1000; turns++) {
       this.readCount = this.readBytes = 0;
-      const totals = this.values.spans.tryCount(range);
+      const count = this.values.spans.tryCount(range);
       keysMax = Math.max(keysMax, this.readCount);
       bytesMax = Math.max(bytesMax, this.readBytes);
       this.tick();
-      if (totals !== undefined) return { count: totals.count, keysMax, bytesMax };
+      if (count !== undefined) return { count, keysMax, bytesMax };
     }
     throw new Error("the count never ends");
   }
@@ -98,21 +113,26 @@ function checkSpans(seed: number): void {
       assertEquals(stage.values.removeRange(rangeOf(begin, end)), inside.length, about);
       for (const [number] of inside) model.delete(number);
     } else if (random.chance(300)) {
-      const { count, expiringCount } = stage.values.spans.tryCount(rangeOf(begin, end)) ??
-        stage.values.spans.sum(rangeOf(begin, end));
-      const expiring = inside.filter(([, { expires }]) => expires !== undefined);
-      assertEquals([count, expiringCount], [inside.length, expiring.length], about);
+      const range = rangeOf(begin, end);
+      assertEquals(
+        stage.values.spans.tryCount(range) ?? stage.values.spans.sum(range).count,
+        inside.length,
+        about,
+      );
+      const untilMs = random.below(10);
+      const due = inside.filter(([, { expires = Infinity }]) => expires <= untilMs);
+      assertEquals(stage.findDue(range, untilMs), due.map(([number]) => storeKeyOf(number)).sort(), about);
     } else {
       for (let number = begin; number < Math.min(end, begin + 10); number++) {
         const value = "v".repeat(random.below(random.chance(50) ? 3000 : 9));
-        const expires = random.chance(300) ? 5 : undefined;
+        const expires = random.chance(100) ? random.below(10) : undefined;
         if (random.chance(200)) model.delete(number);
         else model.set(number, { value, expires });
         stage.put(number, model.get(number)?.value, expires);
       }
     }
     if (random.chance(150)) stage.tick();
-    if (random.chance(20)) stage.restart();
+    if (random.chance(40)) stage.restart({ keepsSpans: random.chance(500) });
     assertEquals(stage.values.get(stage.values.find(nameOf(begin))!)?.value, model.get(begin)?.value, about);
     assertEquals(stage.values.totals!.count, model.size, about);
   }
@@ -123,7 +143,7 @@ function checkSpans(seed: number): void {
   stage.rest();
 }
 
-Deno.test("Counts, range deletes, the totals and the cache of keys agree with a map, also after starts", () => {
+Deno.test("Counts, due values, range deletes, the totals and the cache of keys agree with a map, also after starts", () => {
   for (let seed = 1; seed <= 25; seed++) checkSpans(seed);
 });
 
@@ -131,7 +151,7 @@ Deno.test("Ascending keys fill spans without a read, and a count or a range dele
   const stage = new Stage(8);
   for (let number = 0; number < 400; number++) stage.put(number, "v");
   assertEquals([stage.values.spans.hasWork, stage.readCount], [false, 0]);
-  assertEquals([stage.values.spans.tryCount(rangeOf(3, 395))?.count, stage.readCount], [392, 5 + 3]);
+  assertEquals([stage.values.spans.tryCount(rangeOf(3, 395)), stage.readCount], [392, 5 + 3]);
   assertEquals([stage.values.removeRange(rangeOf(3, 395)), stage.readCount], [392, 2 * (5 + 3)]);
   assertEquals(stage.disk.keys("d").length, 8);
 });
@@ -155,7 +175,7 @@ Deno.test("An outgrown span keeps its totals while it is split, so a count of it
   let ticks = 0;
   for (; stage.values.spans.hasWork; ticks++) {
     stage.readCount = 0;
-    assertEquals([stage.values.spans.tryCount(ALL)?.count, stage.readCount], [3000, 0]);
+    assertEquals([stage.values.spans.tryCount(ALL), stage.readCount], [3000, 0]);
     stage.tick();
   }
   assertLess(1, ticks);
@@ -205,4 +225,26 @@ Deno.test("Many small range deletes leave no growing list of spans", () => {
     stage.tick();
     assertLessOrEqual(stage.values.spans.list().length, 8);
   }
+});
+
+Deno.test("A search for due values reads only spans that may have some, and a renewed span only once", () => {
+  const stage = new Stage(8);
+  for (let number = 0; number < 400; number++) {
+    stage.put(number, "v", number === 100 || number === 300 ? 5 : 900);
+  }
+  stage.put(300, "v", 900);
+  assertEquals([stage.findDue(ALL, 5), stage.readCount], [[storeKeyOf(100)], 16]);
+  assertEquals([stage.findDue(ALL, 5), stage.readCount], [[storeKeyOf(100)], 16 + 8]);
+});
+
+Deno.test("Many spans are stored as a few hundred, whose edges a start can read at once", () => {
+  const stage = new Stage(1);
+  for (let number = 0; number < 2000; number++) stage.put(number, "v", number);
+  assertLessOrEqual(stage.values.spans.toRecords()!.length, 512);
+  stage.restart({ keepsSpans: true });
+  stage.readCount = 0;
+  assertEquals(stage.values.spans.sum(rangeOf(3, 1990)).count, 1987);
+  assertEquals(stage.findDue(ALL, 1), [storeKeyOf(0), storeKeyOf(1)]);
+  assertLess(stage.readCount, 40);
+  stage.rest();
 });
