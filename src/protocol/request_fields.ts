@@ -35,7 +35,7 @@ export const REQUEST_FIELDS = {
   put_many: ["entries", "level", "once", ...STAMPS],
   get_many: ["keys", "level", "versions"],
   scan: ["prefix", "after", "limit", "level", "keys_only", "reverse", "before", "watch", "snapshot"],
-  count: ["prefix", "after", "before", "level", "session"],
+  count: ["prefix", "after", "before", "level", "session", "until_ms"],
   watch: ["key", "prefix", "after", "wait_ms", "revisions"],
   inspect: ["keys", "after", "limit", "clocks"],
   register: ["client"],

@@ -65,7 +65,10 @@ function beginOf(call: Call, calls: readonly Call[]): number {
   // The simulator attributes a sent request to a call by its operation, key and value. So ignore `sentMs` if it may
   // come from the identical request of an earlier call. That cannot happen to a put, because each put has a unique
   // value.
-  const isAmbiguous = call.hasSteps || (call.isQueued && op !== "put");
+  const followsTwin = (other: Call): boolean =>
+    isAhead(other, call) && other.operation.op === op && endOf(other) > invokedMs;
+  const mayHaveTwin = op !== "put" && (call.isQueued || calls.some(followsTwin));
+  const isAmbiguous = call.hasSteps || mayHaveTwin;
   // Only answers that came before this call was sent restart its limit. Add `AT_ONCE_MS`, because the library sends the
   // next call just before the program learns that the previous call has ended.
   const releasedMs = Math.min(isAmbiguous ? Infinity : call.sentMs, endOf(call)) + AT_ONCE_MS;

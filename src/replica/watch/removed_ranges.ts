@@ -56,13 +56,13 @@ export class RemovedRanges {
   readonly #held = new Map<KeptChange, Held>();
   readonly #pageKeysMax: number;
   /** `WATCH_CHANGES_MAX`, or as much less as the pages are shorter, so that a simulation has ranges that are not recent. */
-  readonly #recentMax: number;
+  readonly recentMax: number;
   #bytes = 0;
   #isLeaving = false;
 
   constructor(pageKeysMax: number = PUT_MANY_MAX) {
     this.#pageKeysMax = pageKeysMax;
-    this.#recentMax = WATCH_CHANGES_MAX * pageKeysMax / PUT_MANY_MAX;
+    this.recentMax = WATCH_CHANGES_MAX * pageKeysMax / PUT_MANY_MAX;
   }
 
   /** Whether `tick` has keys to list. */
@@ -187,7 +187,7 @@ export class RemovedRanges {
   }
 
   #isRecent({ changesSince }: Held): boolean {
-    return changesSince() <= this.#recentMax;
+    return changesSince() <= this.recentMax;
   }
 
   #nextToList(): [KeptChange, Held] | undefined {

@@ -30,10 +30,7 @@ function newestWithin(history: WatchHistory, bytesMax: number): { saved: SavedHi
   const newest: KeptChange[] = [];
   let since = history.since;
   let bytes = 0;
-  for (const kept of [...history.after(since)].reverse()) {
-    // Save a large range without its keys if they do not fit, so that only the watches of that range start over.
-    const listed = history.withKeys(kept);
-    const change = listed === kept || bytes + sizeOf(listed) <= bytesMax ? listed : kept;
+  for (const change of [...history.after(since)].reverse()) {
     const size = sizeOf(change);
     if (bytes + size > bytesMax) {
       since = change.revision;
@@ -43,7 +40,14 @@ function newestWithin(history: WatchHistory, bytesMax: number): { saved: SavedHi
     bytes += size;
   }
   // A revision is saved with all its changes, or not at all.
-  const changes = newest.filter(({ revision }) => revision > since).reverse();
+  const changes = newest.filter(({ revision }) => revision > since).map((change) => {
+    // Save a large range without its keys if they do not fit, so that only the watches of that range start over.
+    const listed = history.withKeys(change);
+    const moreBytes = listed === change ? 0 : sizeOf(listed) - sizeOf(change);
+    if (bytes + moreBytes > bytesMax) return change;
+    bytes += moreBytes;
+    return listed;
+  }).reverse();
   return { saved: { name: history.name, since, revision: history.revision, changes }, bytes };
 }
 

@@ -47,6 +47,18 @@ Deno.test("A revision is saved with all its changes, or not at all", () => {
   assertEquals([since, changes.map(({ revision }) => revision)], [9, [10, 10, 10]]);
 });
 
+Deno.test("The keys of a deleted range are saved only in the bytes that the changes leave", () => {
+  const history = historyOf("h");
+  const keys = Array.from({ length: 20 }, (_, at) => `r\xff${at}`.padEnd(100) as ByteString);
+  history.withKeys = (change) =>
+    change.revision === 10 ? { ...change, range: { end: "s" as ByteString, keys } } : change;
+  const saved = [4000, 8000].map((bytesMax) => newestOf([history], bytesMax)[0]!);
+  assertEquals(saved.map(({ since, changes }) => [since, changes.at(-1)!.range?.keys]), [
+    [0, undefined],
+    [0, keys],
+  ]);
+});
+
 Deno.test("A start takes the saved changes up to its stored index, if they reach it and have its name", () => {
   const [whole] = newestOf([historyOf("h")]) as [SavedHistory];
   const saved = new Map([["h", { ...whole, since: 4, changes: whole.changes.slice(4) }]]);

@@ -37,6 +37,7 @@ Deno.test("The timeout_ms of a count limits all its requests together, and witho
     network: { sites: ["a", "b", "c"], distance_ms: 70, far_ms: 2 },
   });
   const kv = await cluster.connect({ timeout_ms: 1500 });
+  await kv.put("first", "");
   const dueMs = cluster.nowMs + 8000;
   for (let first = 0; first < 16_000; first += 2000) {
     const puts = Array.from(
@@ -45,12 +46,35 @@ Deno.test("The timeout_ms of a count limits all its requests together, and witho
     );
     await kv.batch(puts, { ttl_ms: Math.round(dueMs - cluster.nowMs) });
   }
-  await cluster.advance(dueMs + 300 - cluster.nowMs);
+  await cluster.advance(dueMs + 800 - cluster.nowMs);
   const beganMs = cluster.nowMs;
   const patient = kv.count("a/");
   const error = await assertRejects(() => kv.count("a/", { timeout_ms: 1000 }), QuartetError);
-  assertEquals(error.code, "timeout");
+  assertEquals([error.code, /the count was not complete/.test(error.message)], ["timeout", true]);
   assertLess(cluster.nowMs - beganMs, 1100);
   assertEquals(await patient, 0);
   assertLess(1500, cluster.nowMs - beganMs);
+});
+
+Deno.test("A count of keys that keep expiring does not wait for the expiry of other keys", async () => {
+  await using cluster = await SimCluster.start({
+    replicas: 3,
+    keyspace: { main: { mode: "strong", keys: "text" } },
+    network: { sites: ["a", "b", "c"], distance_ms: 70, far_ms: 2 },
+    settings: { request_timeout_ms: 600 },
+  });
+  const kv = await cluster.connect();
+  await kv.put("first", "");
+  const dueMs = cluster.nowMs + 8000;
+  const fill = (prefix: string, count: number, laterMs: (at: number) => number): Promise<unknown> => {
+    const leftMs = Math.round(dueMs - cluster.nowMs);
+    return kv.batch(Array.from({ length: count }, (_, at) => {
+      return { op: "put", key: prefix + at, value: "", ttl_ms: leftMs + laterMs(at) } as const;
+    }));
+  };
+  await fill("a/", 12_000, (at) => 5 * (at * 7919 % 12_000));
+  await fill("b/", 16_000, () => 0);
+  await cluster.advance(dueMs + 1000 - cluster.nowMs);
+  assertLess(await kv.count("a/"), 12_000);
+  assertLess(4000, await (await cluster.connect()).count("b/", { level: "ONE" }));
 });

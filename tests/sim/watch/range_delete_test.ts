@@ -135,6 +135,16 @@ Deno.test("The keys of a range that is among the recent changes outlast a minute
   }
 });
 
+Deno.test("A range that is too large to be listed displaces only one change", async () => {
+  await using cluster = await start();
+  await fill(cluster, keysOf("b/", WATCH_CHANGES_MAX + 1));
+  const keys = keysOf("a/", 2 * PUT_MANY_MAX);
+  const after = await deleted(cluster, keys);
+  await send(cluster, { op: "delete_range", prefix: "b/" });
+  await EVENTS.time!(cluster);
+  assert(await rest(cluster, { after, prefix: "a/" }) === deletes(keys));
+});
+
 Deno.test("Once the keys of a large range are gone, only the watches that overlap it start over", async () => {
   const keys = keysOf("a/", WATCH_CHANGES_MAX - 1);
   for (const [name, happen] of Object.entries(EVENTS)) {

@@ -172,18 +172,23 @@ export class LocalReads {
   #answerCount(pending: Pending, group: Group): void {
     const { keyspace, request, level } = pending.asked;
     if (request.op !== "count") return;
-    const { queue, config } = this.#core;
+    const { queue, config, peers } = this.#core;
     const endMs = queue.now.monotonicMs + COUNT_SHARE * config.settings.requestTimeoutMs;
-    const answer = (count: number | null): void =>
+    // Keep the time of the first request. Otherwise each one would find more expired values at the range's beginning.
+    const untilMs = Math.min(request.until_ms ?? Infinity, Math.floor(peers.clocks.agreedWallMs()));
+    const answer = (count: number | null): void => {
+      const found = count === null ? { count, until_ms: untilMs } : { count };
       this.#requests.answer(
         pending,
-        countAnswer(this.#endings.answeredRequest(pending), count, group.appliedIndex),
+        countAnswer(this.#endings.answeredRequest(pending), found, group.appliedIndex),
       );
+    };
     const range = keyRangeOf(keyspace, request);
     this.#rangeJobs.start({
       group,
       // At `ONE`, expired values stay, and are counted.
       settled: level === "ONE" ? [] : [range],
+      untilMs,
       counted: range,
       mayContinue: () => {
         if (queue.now.monotonicMs < endMs) return pending.state !== "ended";

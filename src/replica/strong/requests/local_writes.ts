@@ -82,6 +82,7 @@ export class LocalWrites {
     this.#rangeJobs.start({
       group,
       settled: ranges,
+      untilMs: this.#core.peers.clocks.agreedWallMs(),
       // A transaction reads the keys of its ranges, and needs no totals.
       counted: request.op === "delete_range" ? ranges[0] : undefined,
       mayContinue: () => true,

@@ -11,7 +11,6 @@
  */
 import { mark } from "../../../base/mark.ts";
 import type { KeyRange } from "../../../ports.ts";
-import type { Core } from "../../core/core.ts";
 import type { Expirations, Unsettled } from "../expirations.ts";
 import type { Group } from "../group.ts";
 import type { StateMachine } from "../state/state_machine.ts";
@@ -20,6 +19,8 @@ export interface RangeJob {
   readonly group: Group;
   /** The ranges whose expired values are to be removed. */
   readonly settled: readonly KeyRange[];
+  /** The wall time by which those values have expired. */
+  readonly untilMs: number;
   /** The range that is to be counted. */
   readonly counted: KeyRange | undefined;
   /** Is asked between two slices, and returns false to end the job. The work that it has done is not lost. */
@@ -32,25 +33,20 @@ interface Running {
   readonly job: RangeJob;
   /** The state that was recent enough when the job began. All later states of the same object are so too. */
   readonly state: StateMachine;
-  /** The wall time by which the values to remove have expired. */
-  readonly untilMs: number;
   unsearched: readonly KeyRange[];
 }
 
 export class RangeJobs {
-  readonly #core: Core;
   readonly #expirations: Expirations;
   /** The jobs that continue at the next tick. */
   #paused: Running[] = [];
 
-  constructor(core: Core, expirations: Expirations) {
-    this.#core = core;
+  constructor(expirations: Expirations) {
     this.#expirations = expirations;
   }
 
   start(job: RangeJob): void {
-    const untilMs = this.#core.peers.clocks.agreedWallMs();
-    this.#step({ job, state: job.group.state, untilMs, unsearched: job.settled });
+    this.#step({ job, state: job.group.state, unsearched: job.settled });
   }
 
   tick(): void {
@@ -74,7 +70,7 @@ export class RangeJobs {
 
   #removeBatch(running: Running): void {
     const { job } = running;
-    const { keys, rest } = this.#expirations.findDue(job.group, running.unsearched, running.untilMs);
+    const { keys, rest } = this.#expirations.findDue(job.group, running.unsearched, job.untilMs);
     running.unsearched = rest;
     if (keys.length === 0 && rest.length > 0) return this.#pause(running);
     this.#expirations.settle(job.group, keys, (unsettled) => {
