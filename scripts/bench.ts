@@ -17,6 +17,7 @@ import { publish, savedText } from "./bench/pages.ts";
 import { headerLines, type Report, resultLines } from "./bench/report.ts";
 import { resultsOf, savedTableOf } from "./bench/results.ts";
 import { spreadOf, spreadText } from "./bench/rounds.ts";
+import { measureQueues } from "./bench/queues.ts";
 import { measureScans } from "./bench/scans.ts";
 import { measureStalls } from "./bench/stalls.ts";
 import { measureOverload, measureSick } from "./bench/steady.ts";
@@ -28,12 +29,19 @@ import { print } from "./print.ts";
 import { ROOT, runDeno } from "./repository.ts";
 import { runTask } from "./task.ts";
 
+const PEER_OF_MODE: Readonly<Record<string, "etcd" | "nats">> = {
+  sick: "etcd",
+  watches: "etcd",
+  features: "etcd",
+  queue: "nats",
+};
+
 /** Runs a benchmark, or prints saved results or the help text. Resolves to the exit code. */
 async function bench(options: BenchOptions): Promise<number> {
   const { mode, tableName, saveName, binary } = options;
-  const peer = ["sick", "watches", "features"].includes(mode) ? "etcd" : options.peer;
+  const peer = PEER_OF_MODE[mode] ?? options.peer;
   const isLibrary = options.isLibrary ||
-    ["latency", "watches", "sick", "overload", "ycsb", "grow"].includes(mode);
+    ["latency", "watches", "queue", "sick", "overload", "ycsb", "grow"].includes(mode);
   // Why: etcd's client for Node is much slower than its Go client, which can only run the plain load.
   const isPeerOnNode = isLibrary && !(peer === "etcd" && mode === "load");
   if (mode === "engine") {
@@ -67,7 +75,9 @@ async function bench(options: BenchOptions): Promise<number> {
   Deno.env.set("TMPDIR", directory);
   const machineBefore = await describeMachine(versions.join(", ") || undefined);
   const origin = ["scans", "ycsb", "grow"].includes(mode) ? "its script" : binary ??
-    (["endurance", "stalls", "latency", "watches", "features"].includes(mode) ? "its script" : "source");
+    (["endurance", "stalls", "latency", "watches", "features", "queue"].includes(mode)
+      ? "its script"
+      : "source");
   const readSteal = startStealMeter();
   const machineNow = (): Machine => ({ ...machineBefore, stolenShare: readSteal() });
   const show = ({ fields, lines, table, exitCode = 0 }: Report, machine = machineNow()): number => {
@@ -86,6 +96,7 @@ async function bench(options: BenchOptions): Promise<number> {
   if (mode === "latency") return show(await measureLatency(options));
   if (mode === "watches") return show(await measureWatches(options));
   if (mode === "features") return show(await measureFeatures(options));
+  if (mode === "queue") return show(await measureQueues(options));
   if (mode === "sick") return show(await measureSick(options));
   if (mode === "overload") return show(await measureOverload(options));
   await using quartet = await startQuartet(options);

@@ -51,7 +51,7 @@ const SEED_CHECKS: readonly Check[] = [
   },
 ];
 
-const PYTHON_MODULES = ["src/python/quartet.py", "src/python/quartet_cache.py"];
+const PYTHON_MODULES = ["quartet", "quartet_cache", "quartet_queue"].map((name) => `src/python/${name}.py`);
 
 /** Only `--ci` runs these checks, because they need programs or packages that most changes do not. */
 export const CI_CHECKS: readonly Check[] = [

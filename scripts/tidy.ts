@@ -110,6 +110,7 @@ const IMPORTS: ImportTable = {
     "client/library/changes.ts",
     "client/library/kv_client.ts",
     "client/library/kv_types.ts",
+    "client/library/queue_types.ts",
     "client/library/observer.ts",
     "client/library/open_client.ts",
     "client/watch.ts",

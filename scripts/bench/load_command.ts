@@ -18,7 +18,15 @@ export const WORKLOADS = {
 export type Workload = keyof typeof WORKLOADS | "load";
 
 /** A step of a measurement that the generator on Node answers with one line of JSON. */
-export type Probe = "calls" | "watch" | "beginGap" | "endGap" | "coordinator" | "natsLeaderPort" | WatchProbe;
+export type Probe =
+  | "calls"
+  | "watch"
+  | "beginGap"
+  | "endGap"
+  | "coordinator"
+  | "natsLeaderPort"
+  | "queue"
+  | WatchProbe;
 
 /** The steps of `--watches`, which has one watch for each of `keyCount` keys. */
 export type WatchProbe =

@@ -61,6 +61,7 @@ const FLAGS: Flags = {
     help:
       "only time batches, a count, folders, a lock and a range delete, beside etcd; default: 300000 keys of 8 bytes",
   },
+  queue: { help: "only time adding and finishing --keys jobs, beside a work queue of NATS JetStream" },
   sick: { help: "only measure the library while one of three replicas is sick, beside etcd" },
   overload: { help: "only offer three replicas twice their capacity, by default for 30 seconds" },
   endurance: {
@@ -81,6 +82,7 @@ const MODES = [
   "latency",
   "watches",
   "features",
+  "queue",
   "sick",
   "overload",
   "ycsb",
@@ -160,7 +162,7 @@ export const parseBenchOptions = (args: readonly string[]) => {
   const fixed = ["peer", "ops", "clients", "connections", "coordinator", "generators", "syncs", "lease"].find(
     (name) => flags.has(name),
   );
-  if (["latency", "watches", "features"].includes(mode) && fixed !== undefined) {
+  if (["latency", "watches", "features", "queue"].includes(mode) && fixed !== undefined) {
     throw new UsageError(`--${mode} and --${fixed} cannot be combined`);
   }
   const takesLibrary = mode === "help" || mode === "features";

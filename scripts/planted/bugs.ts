@@ -12,6 +12,7 @@ import { LEASE_BUGS } from "./lease_bugs.ts";
 import { LIBRARY_BUGS } from "./library_bugs.ts";
 import { MOVE_BUGS } from "./move_bugs.ts";
 import { OPERATOR_BUGS } from "./operator_bugs.ts";
+import { QUEUE_BUGS } from "./queue_bugs.ts";
 import { RANGE_BUGS } from "./range_bugs.ts";
 import { STORAGE_BUGS } from "./storage_bugs.ts";
 import { STRONG_BUGS } from "./strong_bugs.ts";
@@ -22,6 +23,7 @@ const BUGS = {
   ...EVENTUAL_BUGS,
   ...FEED_BUGS,
   ...STRONG_BUGS,
+  ...QUEUE_BUGS,
   ...RANGE_BUGS,
   ...LEASE_BUGS,
   ...MOVE_BUGS,

@@ -8,6 +8,7 @@ import { buildText, QUARTET_VERSION } from "../base/quartet_version.ts";
 import { runningCommit } from "../host/commit.ts";
 import pythonClient from "../python/quartet.py" with { type: "text" };
 import djangoCache from "../python/quartet_cache.py" with { type: "text" };
+import pythonQueue from "../python/quartet_queue.py" with { type: "text" };
 import alerts from "../manual/files/alerts.yml" with { type: "text" };
 import service from "../manual/files/quartet@.service" with { type: "text" };
 import sshScript from "../manual/files/start_over_ssh" with { type: "text" };
@@ -32,6 +33,7 @@ const FILES: ReadonlyMap<string, string> = new Map([
   ["alerts.yml", alerts],
   ["quartet.py", pythonClient],
   ["quartet_cache.py", djangoCache],
+  ["quartet_queue.py", pythonQueue],
   ["notices", BUNDLED_NOTICES],
 ]);
 
@@ -70,6 +72,7 @@ export function topPage(topics = topicsWithTitles()): string {
     ["quartet help alerts.yml", "alert rules for Prometheus"],
     ["quartet help quartet.py", "a client for Python"],
     ["quartet help quartet_cache.py", "a cache backend for Django"],
+    ["quartet help quartet_queue.py", "a job queue for Python"],
     ["quartet help notices", "the licences of quartet and its libraries"],
   ]);
   return `quartet – a replicated key-value store

@@ -33,10 +33,14 @@ export function leaderOf(cluster: LocalCluster): Promise<string> {
   );
 }
 
-/** Saves `quartet.py` as a user does. Returns the environment in which programs find it. */
-export async function installClient({ directory }: LocalCluster): Promise<Record<string, string>> {
-  const { stdout } = await runQuartet(["help", "quartet.py"]);
-  await Deno.writeTextFile(join(directory, "quartet.py"), stdout);
+/** Saves `quartet.py` and further modules as a user does. Returns the environment in which programs find it. */
+export async function installClient(
+  { directory }: LocalCluster,
+  ...modules: string[]
+): Promise<Record<string, string>> {
+  for (const name of ["quartet.py", ...modules]) {
+    await Deno.writeTextFile(join(directory, name), (await runQuartet(["help", name])).stdout);
+  }
   // Name a proxy that refuses all connections, because the client must ignore it.
   return { PYTHONPATH: directory, http_proxy: "http://127.0.0.1:1", https_proxy: "http://127.0.0.1:1" };
 }

@@ -84,7 +84,7 @@ console.log(await kv.deleteRange({ prefix: "log/", before: "log/3" }), await kv.
 kv.close();
 `;
 
-/** Tests for `node --test`. The worker is that of the queue in `src/manual/recipes.md`. */
+/** Tests for `node --test`. */
 const NODE_TESTS = `
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";

@@ -10,8 +10,9 @@ import type { connect } from "../../../src/client/library/connect.ts";
 import { keyName, KEYSPACE, LEDGER } from "../dialects.ts";
 import { Histogram } from "../histogram.ts";
 import type { LoadCommand, Probe } from "../load_command.ts";
-import { natsLeaderPort, openNats } from "./nats.ts";
+import { natsLeaderPort, openNats, openNatsQueue } from "./nats.ts";
 import { GapMeter, timeCalls, timeWatch } from "./probes.ts";
+import { quartetQueue, timeQueue } from "./queue_probe.ts";
 import { runPhases } from "./schedule.ts";
 import { openWatchClients } from "./watch_clients.ts";
 import { watchProbes } from "./watch_probes.ts";
@@ -21,17 +22,20 @@ const WARM_UP_MS = 300;
 
 const require = createRequire(import.meta.url);
 
+function connectTo({ places, level, workload, probe }: LoadCommand): ReturnType<typeof connect> {
+  const quartet: { connect: typeof connect } = require(`${process.argv[3] ?? "./quartet"}/lib/client.js`);
+  return quartet.connect({
+    addresses: places.map(({ host, port }) => `${host}:${port}`),
+    secret: process.argv[2] || undefined,
+    keyspace: level ? KEYSPACE : LEDGER,
+    level: workload ? undefined : level,
+    ...probe === "watch" && { discover: false },
+  });
+}
+
 const LIBRARIES: Record<LoadCommand["store"], (command: LoadCommand) => Library | Promise<Library>> = {
-  async quartet({ places, level, workload, probe }): Promise<Library> {
-    const quartet: { connect: typeof connect } = require(`${process.argv[3] ?? "./quartet"}/lib/client.js`);
-    const addresses = places.map(({ host, port }) => `${host}:${port}`);
-    const kv = await quartet.connect({
-      addresses,
-      secret: process.argv[2] || undefined,
-      keyspace: level ? KEYSPACE : LEDGER,
-      level: workload ? undefined : level,
-      ...probe === "watch" && { discover: false },
-    });
+  async quartet(command): Promise<Library> {
+    const kv = await connectTo(command);
     return {
       put: (key, value) => kv.put(key, value),
       get: (key) => kv.get(key),
@@ -195,6 +199,13 @@ const PROBES: Record<Probe, (command: LoadCommand) => Promise<unknown>> = {
   },
   endGap: () => gapMeter!.finish(),
   coordinator: async () => (await shared!.library.put("probe", "") as { coordinator: string }).coordinator,
+  async queue(command): Promise<unknown> {
+    const isNats = command.store === "nats";
+    return await timeQueue(
+      isNats ? await openNatsQueue(command) : quartetQueue(await connectTo(command)),
+      command,
+    );
+  },
   natsLeaderPort: ({ places }) => natsLeaderPort(places),
   ...watchProbes(openWatchClients, (key, value) => shared!.library.put(key, value)),
 };

@@ -1,8 +1,9 @@
-/** The client of a key-value bucket in NATS JetStream. Each server is named after its port. @module */
+/** The clients of a key-value bucket and of a work queue in NATS JetStream. Each server is named after its port. @module */
 import { createRequire } from "node:module";
 import { eventually } from "../../../src/testing/eventually.ts";
 import { KEYSPACE } from "../dialects.ts";
 import type { LoadCommand } from "../load_command.ts";
+import type { JobQueue } from "./queue_probe.ts";
 import type { Library } from "./workloads.ts";
 
 const require = createRequire(import.meta.url);
@@ -24,6 +25,37 @@ export async function openNats({ places }: LoadCommand): Promise<Library> {
     get: async (key) => (await bucket.get(key))?.string(),
     async watch(key, onChange): Promise<void> {
       for await (const entry of await bucket.watch({ key, include: "updates" })) onChange(entry.string());
+    },
+    close: () => connection.close(),
+  };
+}
+
+/** Opens a stream with three replicas that deletes a message once it is acknowledged, at the server that leads it. */
+export async function openNatsQueue({ places }: LoadCommand): Promise<JobQueue> {
+  const { jetstream, jetstreamManager } = require("@nats-io/jetstream");
+  const name = "jobs";
+  const first = await connect(places);
+  const port = await eventually(async () => {
+    const { streams, consumers } = await jetstreamManager(first, { timeout: SETUP_TIMEOUT_MS });
+    await streams.add({ name, subjects: [name], retention: "workqueue", storage: "file", num_replicas: 3 });
+    const consumer = await consumers.add(name, { durable_name: name, ack_policy: "explicit" });
+    return consumer.cluster.leader !== undefined && Number((await streams.info(name)).cluster.leader);
+  }, { withinMs: SETUP_MS_MAX, what: "the work queue of NATS has a leader" }).finally(() => first.close());
+  const connection = await connect(places.filter((place) => place.port === port));
+  const stream = jetstream(connection);
+  const consumer = await stream.consumers.get(name, name);
+  return {
+    add: (data) => stream.publish(name, JSON.stringify(data)),
+    async finish(count, concurrency): Promise<void> {
+      // Fetch in batches, which is faster than a request for each place.
+      for (let left = count; left > 0;) {
+        const acks: Promise<unknown>[] = [];
+        for await (const message of await consumer.fetch({ max_messages: Math.min(left, concurrency) })) {
+          message.json();
+          acks.push(message.ackAck());
+        }
+        left -= (await Promise.all(acks)).length;
+      }
     },
     close: () => connection.close(),
   };

@@ -3,15 +3,14 @@ import { onAbort, unlessAborted } from "../../base/abort.ts";
 import { FIRST_CURSOR, isInsideEntry, parseCursor } from "../../protocol/cursor.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Change, Sibling } from "../../protocol/reply.ts";
-import { wallMsOf } from "../../versions/stamp.ts";
 import { pause } from "../clock.ts";
 import { latestRevision, type WatchBatch, watchKeys, type WatchPorts } from "../watch.ts";
 import { refuseSiblings } from "./answers.ts";
 import { aborted, CLOSED, type Limits } from "./call.ts";
 import type { Calls } from "./calls.ts";
 import { watchPorts } from "./changes.ts";
-import { STATUS } from "./coordinator.ts";
 import { QuartetError } from "./quartet_error.ts";
+import { readClockOffset } from "./replica_time.ts";
 
 /** After this time without news from a current replica, the cache expires its values itself. */
 const SILENCE_MS_MAX = 5000;
@@ -178,12 +177,8 @@ class Cache implements ReadonlyMap<string, string> {
   /** Takes the clock of a replica, because that of this machine may be wrong, unless no replica answers. */
   async #readClock(): Promise<void> {
     const { clock } = this.#calls;
-    const { result } = await this.#calls.send(STATUS);
-    const status = result.ok && result.value.kind === "status" ? result.value.status : undefined;
-    const wallMs = status?.clock_stamp === undefined
-      ? clock.wallMs()
-      : wallMsOf(status.clock_stamp) - (status.stamps_ahead_ms ?? 0);
-    this.#offsetMs = wallMs - clock.nowMs();
+    const offset = await readClockOffset(this.#calls);
+    this.#offsetMs = offset.ok ? offset.value : clock.wallMs() - clock.nowMs();
   }
 }
 

@@ -19,6 +19,17 @@ export type { CallOptions } from "./call.ts";
 export type { WatchChange, WatchOptions, WatchProgress } from "./changes.ts";
 export type { Lease } from "./lease.ts";
 export type { Lock, LockOptions } from "./lock.ts";
+export type { Queue } from "./queue.ts";
+export type {
+  AddOptions,
+  Job,
+  JobEnding,
+  JobState,
+  JobStatus,
+  PreparedJob,
+  RetryOptions,
+  WorkOptions,
+} from "./queue_types.ts";
 export type { Registration } from "./registration.ts";
 export type { Updater } from "./update.ts";
 export { type BatchResult, QuartetError } from "./quartet_error.ts";

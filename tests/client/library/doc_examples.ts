@@ -19,6 +19,7 @@ const LIBRARY = join(ROOT, "src/client/library");
 const PREFIXES: Readonly<Record<string, string>> = {
   "kv_client.ts": "kv.",
   "lease.ts": "lease.",
+  "queue.ts": "queue.",
   "registration.ts": "registration.",
 };
 
@@ -28,7 +29,8 @@ export const METHODS = Object.getOwnPropertyNames(KvClient.prototype)
   .map((name) => `kv.${name}`);
 
 /** A tag, its block, the end of the comment, and the name in the next line. */
-const EXAMPLE = /@example\n *\* ```ts\n([^]*?) *\* ```\n *\*\/\n *(?:export |async |function |get )*(\w+)/g;
+const EXAMPLE =
+  /@example\n *\* ```ts\n([^]*?) *\* ```\n *\*\/\n *(?:export |async |function |get |\*)*(\w+)/g;
 
 function examplesIn(file: string): Example[] {
   const source = Deno.readTextFileSync(join(LIBRARY, file)).replaceAll("\r\n", "\n");
@@ -36,7 +38,7 @@ function examplesIn(file: string): Example[] {
     name: (PREFIXES[file] ?? "") + name!,
     code: block!.replaceAll(/^ *\* ?/gm, ""),
   }));
-  const tagCount = source.split("@example").length - 1;
+  const tagCount = source.split(" @example").length - 1;
   assertEquals(examples.length, tagCount, `${file}: an example must be one ts block that ends its comment`);
   return examples;
 }

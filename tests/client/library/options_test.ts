@@ -12,7 +12,10 @@ import { RECEIPT, ScriptedReplica } from "./scripted_replica.ts";
 const KEYSPACE = { ledger: { keys: "text", mode: "strong" }, carts: { keys: "text", siblings: true } };
 
 /** A call of each method of a client, with these options. */
-function callsWith(kv: KvClient, options: object): Record<Exclude<Method, "connect">, () => unknown> {
+function callsWith(
+  kv: KvClient,
+  options: object,
+): Record<Exclude<Method, "connect" | `queue${string}`>, () => unknown> {
   return {
     keyspace: () => kv.keyspace("ledger", options),
     session: () => Reflect.apply(kv.session, kv, ["", options]),

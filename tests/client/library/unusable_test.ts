@@ -76,7 +76,8 @@ type ForOneKey =
   | "tryLock"
   | "withLock"
   | "keepAlive"
-  | "register";
+  | "register"
+  | "queue";
 type WithoutKeys = "session" | "sessionToken" | "drain" | "close" | typeof Symbol.asyncDispose;
 
 const ROWS: Record<Exclude<keyof KvClient, ForOneKey | WithoutKeys>, readonly Row[]> = {

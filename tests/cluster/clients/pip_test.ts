@@ -68,6 +68,8 @@ for (const [source, requirementOf] of Object.entries(SOURCES)) {
       const backend = "import importlib.util as u; print(u.find_spec('quartet_cache').origin)";
       assertStringIncludes(await run(python, "-c", backend), "site-packages/quartet_cache.py");
 
+      await run(python, "-c", "from quartet_queue import Queue");
+
       const typed = "import quartet_cache; reveal_type(quartet_cache.QuartetCache('', {}).kv.increment('n'))";
       const report = await run(
         "mypy",

@@ -1,133 +1,113 @@
-/** Runs the manual's job queue, with workers in TypeScript and in Python. @module */
+/** Runs job queues on real replicas, with workers in TypeScript and in Python. @module */
 import { assert, assertEquals } from "@std/assert";
-import { join, toFileUrl } from "@std/path";
+import { fromFileUrl } from "@std/path";
 import { print } from "../../../scripts/print.ts";
-import { ROOT } from "../../../scripts/repository.ts";
 import { connect } from "../../../src/client/library/connect.ts";
-import type { Operation } from "../../../src/client/library/kv_types.ts";
-import { manualPage } from "../../../src/manual/manual.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
-import { unless, whyNoProgram } from "../../harness/abilities.ts";
-import { clusterTest, type LocalCluster } from "../../harness/processes.ts";
-import { installClient, leaderOf, urlsOf } from "../../harness/python.ts";
+import { requiredInCi, unless, whyNoProgram } from "../../harness/abilities.ts";
+import { PATIENT } from "../../harness/cluster_file.ts";
+import { clusterTest, runCommand } from "../../harness/processes.ts";
+import { installClient, keyspacesWith, leaderOf, urlsOf } from "../../harness/python.ts";
 import { sized } from "../../harness/sized.ts";
 
-const OPTIONS = {
-  replicas: 3,
-  http: true,
-  keyspaces: { ledger: { keys: "text", mode: "strong", replication: 3 } },
-};
-const LINES_MAX = 50;
+const WHY_NOT = await whyNoProgram("python3");
 
-/** Each worker counts its runs, and fails the job "bad". The effect of a job is one increment. */
-const TYPESCRIPT_WORKER = `import { connect } from "quartet-kv";
-import { work } from "./queue.mts";
-const kv = await connect({ addresses: Deno.args });
-await work(kv, async (data) => {
-  await kv.increment(data === "bad" ? "runs/bad" : "runs/typescript");
-  if (data === "bad") throw new Error("bad");
-  await new Promise((resolve) => setTimeout(resolve, 100));
-  return [{ op: "increment", key: "done/" + data, by: 1 }];
-});`;
-
-const PYTHON_WORKER = `import json, sys, time
-from quartet import Client
-from job_queue import job, work
-kv = Client(sys.argv[1:], keyspace="ledger")
-half_emoji = "é" + chr(0xD83D)
-assert json.loads(job(half_emoji)["value"].encode().decode())["data"] == half_emoji
-def handle(data):
-    kv.increment("runs/bad" if data == "bad" else "runs/python")
-    if data == "bad":
-        raise ValueError(data)
-    time.sleep(0.1)
-    return [{"op": "increment", "key": "done/" + data}]
-kv.txn(if_=[{"key": "added", "less": 1}], then=[{"op": "increment", "key": "added"}, job("from python", 200)])
-work(kv, handle)`;
-
-interface Recipe {
-  job(data: string, delayMs?: number): Operation;
-}
-
-/** Saves both recipes with shorter times, and imports the one in TypeScript. */
-async function saveRecipes({ directory }: LocalCluster): Promise<Recipe> {
-  for (const name of ["queue.mts", "job_queue.py"]) {
-    const [code] = new RegExp(`^(//|#) ${name}\n[^]*?(?=^\`\`\`)`, "m").exec(manualPage("recipes")!)!;
-    assert(code.split("\n").length <= LINES_MAX + 1, `${name} is too long`);
-    await Deno.writeTextFile(join(directory, name), code.replace("30_000, 1000,", "3000, 20,"));
-  }
-  return await import(toFileUrl(join(directory, "queue.mts")).href);
+function programPath(name: string): string {
+  return fromFileUrl(new URL(`testdata/${name}`, import.meta.url));
 }
 
 clusterTest(
-  unless(
-    await whyNoProgram("python3"),
-    "Through kills of workers and of the leader, each job has its effect once",
-  ),
-  OPTIONS,
+  requiredInCi(WHY_NOT, "quartet_queue.py runs, repeats, sets aside and cancels jobs"),
+  { replicas: 1, http: true, keyspaces: keyspacesWith(1), settings: PATIENT },
   async (cluster) => {
-    const { job } = await saveRecipes(cluster);
-    const env = await installClient(cluster);
-    const cwd = cluster.directory;
-    await Deno.writeTextFile(join(cwd, "worker.ts"), TYPESCRIPT_WORKER);
-    await Deno.writeTextFile(join(cwd, "worker.py"), PYTHON_WORKER);
+    const args = [programPath("queues.py"), ...urlsOf(cluster)];
+    const env = await installClient(cluster, "quartet_queue.py");
+    const { code, stderr } = await runCommand("python3", args, "", env);
+    assertEquals(code, 0, stderr);
+  },
+);
+
+clusterTest(
+  unless(WHY_NOT, "Through kills of workers and of the leader, a webhook service ends each event once"),
+  { replicas: 3, http: true, keyspaces: { ledger: keyspacesWith(3).ledger! } },
+  async (cluster) => {
+    await using kv = await connect({ config: cluster.config, timeout_ms: 60_000 });
+    const roundCount = sized(6, 60);
+    let round = 0;
+    const received: string[] = [];
+    await using server = Deno.serve(
+      { hostname: "127.0.0.1", port: 0, onListen: () => {} },
+      async ({ url }) => {
+        const { pathname } = new URL(url);
+        await new Promise((resolve) => setTimeout(resolve, 300));
+        if (pathname.startsWith("/down/")) return new Response("down", { status: 503 });
+        // Delete the tenant while one of its jobs runs.
+        if (
+          pathname.startsWith("/deleted/") && round >= roundCount / 2 && await kv.get("tenant/deleted/name")
+        ) {
+          await kv.deletePrefix("tenant/deleted/");
+        }
+        received.push(pathname);
+        return new Response(null, { status: 204 });
+      },
+    );
+    const endpoint = `http://127.0.0.1:${server.addr.port}`;
     const addresses = cluster.places.map(({ host, port }) => `${host}:${port}`);
-    const commands = [
-      [
-        Deno.execPath(),
-        "run",
-        "-A",
-        "--no-check",
-        "--config",
-        join(ROOT, "deno.json"),
-        "worker.ts",
-        ...addresses,
-      ],
-      ["python3", "worker.py", ...urlsOf(cluster)],
-    ];
-    const start = (number: number): Deno.ChildProcess => {
-      const [command, ...args] = commands[number % 2]!;
-      return new Deno.Command(command!, { args, cwd, env, stdout: "null", stderr: "null" }).spawn();
+    const env = await installClient(cluster, "quartet_queue.py");
+    const typescript = ["run", "-A", "--no-check", programPath("webhooks.ts"), endpoint, ...addresses];
+    const python = [programPath("webhooks.py"), endpoint, ...urlsOf(cluster)];
+    const start = async (number: number): Promise<Deno.ChildProcess> => {
+      const worker = number % 2 === 0
+        ? new Deno.Command(Deno.execPath(), { args: typescript, stdout: "piped" }).spawn()
+        : new Deno.Command("python3", { args: python, env, stdout: "piped" }).spawn();
+      for await (const _ of worker.stdout) break;
+      return worker;
     };
     const kill = async (worker: Deno.ChildProcess): Promise<void> => {
       worker.kill("SIGKILL");
       assertEquals((await worker.status).signal, "SIGKILL");
     };
-    await using kv = await connect({ config: cluster.config, timeout_ms: 60_000 });
-    const names = ["from python"];
-    const workers = [0, 1, 2, 3].map(start);
+
+    const hooks = kv.queue("hooks");
+    for (const tenant of ["up", "down", "deleted"]) await kv.put(`tenant/${tenant}/name`, tenant);
+    const workers = await Promise.all([0, 1, 2, 3].map(start));
     try {
-      await kv.transaction({ then: [job("bad"), { op: "put", key: "queue/paused", value: "no" }] });
-      for (let round = 0; round < sized(8, 100); round++) {
-        const added = Array.from({ length: 30 }, (_, at) => `${round}.${at}`);
-        await kv.transaction({ then: added.map((name, at) => job(name, at % 3 === 0 ? 299.5 : 0)) });
-        names.push(...added);
-        await eventually(async () => await kv.count("done/") >= names.length - 20, {
-          withinMs: 120_000,
-          what: "the workers are busy",
-        });
+      for (; round < roundCount; round++) {
         await kill(workers[round % 4]!);
-        workers[round % 4] = start(round % 4);
+        workers[round % 4] = await start(round % 4);
         if (round % 3 !== 1) continue;
         const leader = await leaderOf(cluster);
         await cluster.kill9(leader);
         await cluster.start(leader);
       }
-      await eventually(async () => await kv.count("queue/0") === 0, {
+      await eventually(async () => await kv.count("queues/hooks/job/") === (await hooks.counts()).failed, {
         withinMs: 120_000,
-        what: "the queue is empty",
+        what: "only failed jobs are left",
       });
     } finally {
       await Promise.all(workers.map(kill));
     }
-    const done = await Array.fromAsync(kv.scan("done/"), ({ key, value }) => `${key} ${value}`);
-    assertEquals(done.sort(), names.map((name) => `done/${name} 1`).sort());
-    const failed = await Array.fromAsync(kv.scan("failed/"), ({ value }) => JSON.parse(value));
-    assertEquals(failed, [{ data: "bad", attempts: 5 }]);
-    const runs = await Promise.all(
-      ["typescript", "python"].map(async (name) => Number(await kv.get(`runs/${name}`))),
-    );
-    assert(runs.every((count) => count > 0), `${runs}`);
-    print(`${names.length} jobs were started ${runs.join(" + ")} times`);
+
+    const entriesOf = (prefix: string): Promise<string[]> =>
+      Array.fromAsync(kv.scan(prefix), ({ key, value }) => `${key.slice(prefix.length)} ${value}`);
+    assertEquals(await entriesOf("tenant/deleted/"), []);
+    assertEquals(await entriesOf("tenant/down/delivered/"), []);
+    const failed = await Array.fromAsync(hooks.failed(), ({ id }) => `${id} 1`);
+    for (const tenant of ["up", "down"]) {
+      const [accepted, delivered, dropped] = await Promise.all(
+        ["accepted", "delivered", "dropped"].map((kind) => entriesOf(`tenant/${tenant}/${kind}/`)),
+      );
+      assertEquals([...delivered!, ...dropped!].sort(), accepted);
+      assertEquals(await kv.get(`tenant/${tenant}/open`), "0");
+      assertEquals(dropped!.filter((entry) => !failed.includes(entry)), []);
+      assertEquals(
+        delivered!.filter((entry) => !received.some((path) => entry.startsWith(path.split("/")[3]!))),
+        [],
+      );
+      print(`${tenant}: ${accepted!.length} events, of which ${delivered!.length} were delivered`);
+    }
+    for (const language of ["typescript", "python"]) {
+      assert(received.some((path) => path.includes(`/${language}/`)), `no delivery by ${language}`);
+    }
   },
 );

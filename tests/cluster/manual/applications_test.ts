@@ -105,14 +105,16 @@ async function http(terminal: Terminal): Promise<void> {
 }
 
 async function queue(terminal: Terminal): Promise<void> {
-  terminal.save("queue.mts", programWith("// queue.mts"));
   terminal.save("mail.mts", programWith("// mail.mts"));
   const output = await terminal.run(`${RUN} --check --quiet mail.mts 2>&1`);
   assertEquals(output.trim().split("\n").sort(), [
     "sending to ann@example.com",
-    "sending to bob@example.com",
+    "sending to bob@acme.test",
   ]);
-  assertEquals(await terminal.run("quartet client get mails/sent --keyspace ledger"), "2\n");
+  for (const name of ["quartet.py", "quartet_queue.py"]) await terminal.run(`quartet help ${name} > ${name}`);
+  terminal.save("mail.py", blocksIn("python", manualPage("recipes")!)[0]!);
+  assertEquals(await terminal.run("python3 mail.py 2>&1"), "sending to eve@acme.test\n");
+  assertEquals(await terminal.run("quartet client get tenant/acme/open --keyspace ledger"), "0\n");
 }
 
 /** One person gets the seat, while the first replica is down. */
