@@ -36,11 +36,16 @@ from quartet import Client, Duration, Entry, Json, QuartetError
 
 _LATEST = "LINEARIZABLE"
 _PAGE_MAX = 256
+_LISTED_MAX = _PAGE_MAX - 1  # with one more job, which shows whether any is left, a listing fills one page
 _CLAIMED_MAX = 32  # a transaction has 128 parts, and the claim of a job has one condition and three operations
+_ENDING_PARTS_MAX = 120  # the queue's own transactions have up to eight
+_SPREAD_DECAY = 0.95  # the spread shrinks by this factor with each race that the worker wins
 _AGAIN = 0.25  # the pause after a request has failed for a reason that may pass
 _CHECK_MAX = 3  # a worker looks for the jobs of dead workers, and for jobs that its watch has missed, this often
 _BACKOFF_MAX = 3600
+_LOST_STRETCH_MAX = 3  # the job of a dead worker waits up to this many backoffs longer than one that has failed
 _ERROR_CHARS_MAX = 1000
+_GIVING_UP_REFUSED = "the operations for giving up were refused"
 # The errors that a transaction gets for what it contains, and so would get again.
 _REFUSALS = ("conflict", "malformed_request", "too_large", "unsupported_version")
 
@@ -92,7 +97,6 @@ class _Record(NamedTuple):
 
     head: Json
     text: str
-    data: Any = None
 
 
 class Queue:
@@ -121,13 +125,12 @@ class Queue:
                 give_up_then: Iterable[Json] = ()) -> PreparedJob:
         """Like `add`, for a transaction of your own. Its conditions fail if the id is taken."""
         id = uuid.uuid4().hex if id is None else quartet._filled("id", id)
-        text = json.dumps(data, allow_nan=False)
-        record = _Record(self._new_head(delay, give_up_if, give_up_then), text)
+        record = _Record(self._new_head(delay, give_up_if, give_up_then), _json_text(data))
         return PreparedJob(id, [{"key": self._job + id, "absent": True}], self._enqueue(id, record).then)
 
     def work(self, handle: Callable[[Job], object], *, concurrency: int = 1, attempts: int = 5, backoff: Duration = 1,
              ttl: Duration = 10, stop: threading.Event | None = None) -> None:
-        """Runs jobs in `concurrency` threads, until `stop` is set, Ctrl-C is pressed or the client is closed.
+        """Runs `concurrency` jobs in threads, until `stop` is set, Ctrl-C is pressed or the client is closed.
 
         A job has succeeded if `handle` returns. Otherwise it is tried again after `backoff`, which doubles up to an
         hour, and is set aside after `attempts`. A claim outlasts its worker by `ttl`. The call ends once its running
@@ -146,28 +149,39 @@ class Queue:
         job, running, failed = self._read(id)
         if job.value is None:
             return None
-        head, _, data = _parse_record(job.value) or _Record({"due": 0, "attempts": 0}, "")
+        head, text = _parse_record(job.value) or _Record({"due": 0, "attempts": 0}, "")
         if failed.value is not None:
             state, head = "failed", _parse_failures(failed.value) or {"attempts": 0}
         elif running.value is not None:
             state = "running"
         else:
             state = "waiting" if head["due"] <= self._now_micros() else "delayed"
-        return JobStatus(id, state, data, head["attempts"], head.get("error"))
+        return JobStatus(id, state, _parse_json(text), head["attempts"], head.get("error"))
 
     def cancel(self, id: str) -> bool:
-        """Deletes a job in any state, and gives it up unless it was set aside before. False if there is none."""
+        """Deletes a job in any state, and gives it up unless it was set aside before. False if there is none.
+
+        If the operations for giving up are refused for good, the job is set aside instead, and the call raises.
+        """
         while True:
             job, running, failed = self._read(id)
             if job.value is None:
                 return False
             record = _parse_record(job.value)
-            keys = [prefix + id for prefix in (self._job, self._running, self._claim, self._failed)]
-            if record is not None:
-                keys.append(self._due_key(id, record.head["due"]))
-            removal = _Move([job.condition, running.condition, failed.condition], _deletes(*keys))
-            if self._send_with(removal, _give_up_of(record) if record and failed.value is None else None):
-                return True
+            due_keys = [] if record is None else [self._due_key(id, record.head["due"])]
+            stop = _Move([job.condition, running.condition, failed.condition],
+                         _deletes(self._running + id, self._claim + id, *due_keys))
+            removal = stop.plus(_Move([], _deletes(self._job + id, self._failed + id)))
+            ending = _give_up_of(record) if record and failed.value is None else None
+            try:
+                if self._send_with(removal, ending):
+                    return True
+            except QuartetError as refusal:
+                if record is None or ending is None or refusal.code not in _REFUSALS:
+                    raise
+                error = f"it was cancelled; {_GIVING_UP_REFUSED}: {refusal.failure['message']}"
+                if self._send(stop.plus(self._set_aside(id, record.head["attempts"], error))):
+                    raise QuartetError({**refusal.failure, "message": f"the job is set aside: {error}"}) from None
 
     def retry(self, id: str, *, delay: Duration = 0, give_up_if: Iterable[Json] = (),
               give_up_then: Iterable[Json] = ()) -> bool:
@@ -224,7 +238,7 @@ class Queue:
         return (int(found[1]), found[2]) if found else None
 
     def _enqueue(self, id: str, record: _Record) -> _Move:
-        return _Move([], [{"op": "put", "key": self._job + id, "value": f"{json.dumps(record.head)}\n{record.text}"},
+        return _Move([], [{"op": "put", "key": self._job + id, "value": f"{_json_text(record.head)}\n{record.text}"},
                           {"op": "put", "key": self._due_key(id, record.head["due"]), "value": ""}])
 
     def _release(self, id: str, token: str) -> _Move:
@@ -259,7 +273,7 @@ class Job:
 
     def __init__(self, id: str, record: _Record, token: str, ttl: float, claimed: tuple[float, float]) -> None:
         self.id = id
-        self.data: Any = record.data
+        self.data: Any = None
         self.attempt: int = record.head["attempts"] + 1
         self._record = record
         self._token = token
@@ -267,6 +281,7 @@ class Job:
         self._renewed = claimed  # when the last successful write of the claim was sent
         self._lost = False
         self._has_returned = False
+        self._has_wrong_ending = False
         self._ending: _Move | None = None
 
     @property
@@ -279,11 +294,13 @@ class Job:
     def end_with(self, *, if_: Iterable[Json] = (), then: Iterable[Json] = ()) -> None:
         """Adds conditions and operations to the transaction that ends the job if the handler returns.
 
-        If a condition fails, the job ends without these operations. If they are refused for good, it is set aside.
+        If a condition fails, the job ends without these operations. If they are invalid or refused, it is set aside.
         """
         if self._has_returned:
             raise RuntimeError("end_with comes too late, because the job's handler has ended")
-        self._ending = (self._ending or _Move([], [])).plus(_checked_ending("if_", if_, "then", then))
+        self._has_wrong_ending = True
+        self._ending = _checked_ending("if_", if_, "then", then, self._ending)
+        self._has_wrong_ending = False
 
 
 class _Worker:
@@ -303,15 +320,17 @@ class _Worker:
         self._backoff = backoff
         self._ttl = ttl
         self._check = min(_CHECK_MAX, ttl / 2)
-        self._pool = ThreadPoolExecutor(concurrency, "quartet_queue")
+        # A place is free again while its job is still being ended, which takes a thread too.
+        self._pool = ThreadPoolExecutor(2 * concurrency, "quartet_queue")
         self._jobs: set[Job] = set()
         self._stopped = threading.Event()
         self._ended = threading.Event()  # no job runs any more
         self._wake = threading.Event()  # ends the pause of the thread that claims
+        self._idle = threading.Event()  # clear while more jobs are due than the worker can take; it needs no watch then
         self._awaited = math.inf  # that thread waits for a job that is due before this time, or at -inf for a place
         # The worker chooses among this many times as many jobs as it can take. The number grows with each race that it
         # loses, so that workers stop competing for the first jobs.
-        self._spread = 1
+        self._spread = 1.0
         self._claimed_max = _CLAIMED_MAX  # the most jobs that one transaction claims or renews
         self._failure: BaseException | None = None  # the first lasting error
 
@@ -374,11 +393,15 @@ class _Worker:
                 return False
 
     def _watch(self, kv: Client) -> None:
+        if not self._idle.wait(self._check):
+            return
         try:
             changes = kv.watch(self._queue._due)
             # Look again, because the watch does not report the jobs that were added before it began.
             self._wake.set()
             for change in changes:
+                if not self._idle.is_set():
+                    return
                 job = self._queue._parse_due_key(change.key) if change.values else None
                 if job is not None and job[0] < self._awaited:
                     self._wake.set()
@@ -387,33 +410,42 @@ class _Worker:
             if error.code != "compacted":
                 raise
 
+    def _free(self) -> int:
+        jobs = self._jobs.copy()
+        busy = sum(not job._has_returned for job in jobs)
+        return min(_LISTED_MAX, self._concurrency - busy, 2 * self._concurrency - len(jobs))
+
     def _claim_and_wait(self) -> None:
         self._wake.clear()
         # Ask for a wake before counting the places, because a job may end in between.
         self._awaited = -math.inf
-        free = min(_PAGE_MAX, self._concurrency - len(self._jobs))
         wait = self._check
-        if free > 0:
+        if self._free() > 0:
             self._awaited = math.inf
-            self._awaited = next_due = self._claim_due(free)
+            self._awaited = next_due = self._claim_due()
+            if next_due > 0:
+                self._idle.set()
+            else:
+                self._idle.clear()
             wait = min(wait, (next_due - self._queue._now_micros()) / 1e6)
         if wait > 0 and not self._stopped.is_set():
             self._wake.wait(wait)
 
-    def _claim_due(self, free: int) -> float:
-        """Claims and starts due jobs. Returns the time at which there may be more."""
-        count = min(_PAGE_MAX, free * self._spread)
-        first = self._first_jobs(count)
+    def _claim_due(self) -> float:
+        """Claims and starts due jobs. Returns the time at which there may be more, which is 0 if some are left."""
+        # List enough jobs for all places, because more may be free by the time of the answer.
+        first = self._first_jobs(min(_LISTED_MAX, max(self._concurrency, int(self._free() * self._spread))) + 1)
         now = self._queue._now_micros()
         due = [job for job in first if job[0] <= now]
-        begin = random.SystemRandom().randint(0, max(0, len(due) - free))
+        free = self._free()
+        begin = random.SystemRandom().randint(0, max(0, min(int(free * self._spread), len(due)) - free))
         chosen = due[begin:begin + free]
         jobs = self._read(chosen)
         if not all([self._claim(part) for part in self._parts_of(jobs) if not self._stopped.is_set()]):
             self._spread = min(_PAGE_MAX, 4 * self._spread)
             return 0
-        has_left_some = len(due) > len(chosen) or len(due) == count
-        self._spread = math.ceil(self._spread / 2) if has_left_some else 1
+        has_left_some = len(due) > len(chosen)
+        self._spread = max(1, self._spread * _SPREAD_DECAY) if has_left_some else 1
         if has_left_some:
             return 0
         return first[len(due)][0] if len(first) > len(due) else math.inf
@@ -520,16 +552,21 @@ class _Worker:
     def _run_job(self, job: Job) -> None:
         error = None
         try:
+            job.data = json.loads(job._record.text)
             quartet._finished("handle", self._handle(job))
         except BaseException as thrown:
             _log.exception("attempt %d of the job %r has failed", job.attempt, job.id)
             error = _error_text(thrown)
         job._has_returned = True
+        self._on_free_place()
         release = self._queue._release(job.id, job._token)
 
         def end() -> None:
             if error is None:
                 self._finish(job, release)
+            # Do not try again after a wrong ending, because the handler would repeat its work and fail alike.
+            elif job._has_wrong_ending:
+                self._give_up(job.id, job._record, release, error)
             else:
                 self._fail(job.id, job._record, release, error)
 
@@ -537,6 +574,9 @@ class _Worker:
         if not job.lost:
             self._insist(end, lambda: self._stopped.is_set() and job.lost)
         self._jobs.discard(job)
+        self._on_free_place()
+
+    def _on_free_place(self) -> None:
         if self._awaited == -math.inf:
             self._wake.set()
 
@@ -549,12 +589,12 @@ class _Worker:
             error = f"the handler has returned, but its ending was refused: {refusal}"
             self._give_up(job.id, job._record, release, error)
 
-    def _fail(self, id: str, record: _Record, release: _Move, error: str) -> None:
-        """Counts a failed attempt."""
+    def _fail(self, id: str, record: _Record, release: _Move, error: str, stretch: float = 1) -> None:
+        """Counts a failed attempt. The backoff is `stretch` times as long as usual."""
         queue, failed = self._queue, record.head["attempts"]
         if failed + 1 >= self._attempts:
             return self._give_up(id, record, release, error)
-        backoff = min(self._backoff * 2 ** min(failed, 32), max(self._backoff, _BACKOFF_MAX))
+        backoff = stretch * min(self._backoff * 2 ** min(failed, 32), max(self._backoff, _BACKOFF_MAX))
         head = {**record.head, "due": queue._next_micros() + int(backoff * 1e6), "attempts": failed + 1, "error": error}
         refusal = _refusal_of(lambda: queue._send(release.plus(queue._enqueue(id, _Record(head, record.text)))))
         if refusal is not None:
@@ -568,7 +608,7 @@ class _Worker:
 
         refusal = _refusal_of(lambda: queue._send_with(move(error), _give_up_of(record)))
         if refusal is not None:
-            queue._send(move(f"{error}; the operations for giving up were refused: {refusal}"))
+            queue._send(move(f"{error}; {_GIVING_UP_REFUSED}: {refusal}"))
 
     def _return_lost_jobs(self) -> None:
         """Counts a failed attempt for each running job whose claim has expired."""
@@ -586,7 +626,9 @@ class _Worker:
             release = queue._release(id, entry.values[0]).plus(_Move([{"key": queue._claim + id, "absent": True}], []))
             record = _parse_record(job.value)
             if record is not None:
-                self._fail(id, record, release, "the worker has died, or lost its claim")
+                # Spread the jobs over time, because one may have crashed the worker, and would take the others along.
+                stretch = 1 + _LOST_STRETCH_MAX * random.SystemRandom().random()
+                self._fail(id, record, release, "the worker has died, or lost its claim", stretch)
             else:
                 queue._send(release if job.value is None else release.plus(self._notice_of_damage(id)))
         self._stopped.wait(self._check)
@@ -597,11 +639,23 @@ def _span(name: str, span: Duration) -> float:
     return max(0, quartet._seconds(name, span, -math.inf, quartet._TTL_MAX))
 
 
-def _checked_ending(if_name: str, if_: Iterable[Json], then_name: str, then: Iterable[Json]) -> _Move:
+def _checked_ending(if_name: str, if_: Iterable[Json], then_name: str, then: Iterable[Json],
+                    earlier: _Move | None = None) -> _Move:
     """Copies an ending, and checks it now. Otherwise a mistake would show only when the job ends."""
     conditions = [quartet._condition(f"{if_name}[{at}]", each) for at, each in enumerate(quartet._list(if_name, if_))]
     operations = quartet._operations(then_name, then, quartet._TXN_FIELDS)
-    return _Move(quartet._on_wire(conditions), quartet._on_wire(operations))
+    for at, condition in enumerate(conditions):
+        tests = [value for field, value in condition.items() if field not in ("key", "lease_stamp")]
+        if "key" not in condition or len(tests) != 1 or tests[0] is False:
+            raise ValueError(f"{if_name}[{at}] needs a key and one test, such as 'exists': True or 'absent': True")
+    ending = (earlier or _Move([], [])).plus(_Move(quartet._on_wire(conditions), quartet._on_wire(operations)))
+    if len(ending.if_) + len(ending.then) > _ENDING_PARTS_MAX:
+        raise ValueError(f"an ending takes at most {_ENDING_PARTS_MAX} conditions and operations")
+    written = [each["key"] for each in ending.then if each["op"] not in ("get", "delete_range")]
+    for key in written:
+        if written.count(key) > 1:
+            raise ValueError(f"{then_name} writes the key {key!r} twice; write each key once")
+    return ending
 
 
 def _give_up_of(record: _Record) -> _Move | None:
@@ -637,11 +691,20 @@ def _is_count(value: object) -> bool:
     return type(value) is int and 0 <= value < 2**53
 
 
-def _parse_failures(text: str) -> Json | None:
+def _json_text(value: Any) -> str:
+    """JSON that escapes only what UTF-8 cannot hold, because an escaped letter takes six bytes."""
+    return json.dumps(value, allow_nan=False, ensure_ascii=False).encode("utf-8", "backslashreplace").decode()
+
+
+def _parse_json(text: str) -> Any:
     try:
-        failures = json.loads(text)
+        return json.loads(text)
     except (ValueError, RecursionError):
         return None
+
+
+def _parse_failures(text: str) -> Json | None:
+    failures = _parse_json(text)
     return failures if isinstance(failures, dict) and _is_count(failures.get("attempts")) else None
 
 
@@ -651,7 +714,4 @@ def _parse_record(value: str | None) -> _Record | None:
     head = _parse_failures(line)
     if head is None or not _is_count(head.get("due")) or not isinstance(head.get("give_up", {}), dict):
         return None
-    try:
-        return _Record(head, text, json.loads(text))
-    except (ValueError, RecursionError):
-        return None
+    return _Record(head, text)

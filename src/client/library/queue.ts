@@ -4,18 +4,19 @@ import type { Calls } from "./calls.ts";
 import { toJson } from "./json.ts";
 import type { Reading } from "./kv_types.ts";
 import { checkSurplus, plainOptions } from "./options.ts";
-import { refuse } from "./quartet_error.ts";
+import { QuartetError, refuse } from "./quartet_error.ts";
 import { LATEST, type QueueClient } from "./queue_client.ts";
 import {
   deletes,
   type JobRecord,
+  merged,
   type Move,
   moveWith,
   parseFailures,
   parseJob,
   QueueKeys,
 } from "./queue_keys.ts";
-import { JoinedMoves, type SendMove } from "./queue_moves.ts";
+import { GIVING_UP_REFUSED, isRefusedForGood, JoinedMoves, type SendMove } from "./queue_moves.ts";
 import { checkedEnding, checkedText, durationMs, workTermsOf } from "./queue_options.ts";
 import type {
   AddOptions,
@@ -63,7 +64,7 @@ export class Queue<Data = unknown> {
 
   /**
    * Adds a job. If the queue still has a job with this id, in any state, `added` is false, and nothing changes. So with
-   * an id of your own, you can repeat a call whose outcome is unknown.
+   * an id of your own, you can repeat a call whose outcome is unknown; the job runs again only if it has finished since.
    *
    * @example
    * ```ts
@@ -81,8 +82,9 @@ export class Queue<Data = unknown> {
   }
 
   /**
-   * Returns the conditions and operations that add a job inside a transaction, or inside the ending of another job.
-   * The conditions fail if the id is taken. The `delay` counts from this call.
+   * Returns the conditions and operations that add a job inside a transaction. The conditions fail if the id is taken.
+   * The `delay` counts from this call. In the ending of another job, leave the id random, because a failed condition
+   * drops the whole ending.
    *
    * @example
    * ```ts
@@ -157,6 +159,8 @@ export class Queue<Data = unknown> {
    * Deletes a job in any state, and resolves to false if there is none. Its `giveUpWith` happens, unless the job was set
    * aside before. The handler of a running job learns of it by its signal, within a third of the claim's `ttl`.
    *
+   * If the operations of `giveUpWith` are refused for good, the job is set aside instead, and the call throws.
+   *
    * @example
    * ```ts
    * const mails = kv.queue("mails");
@@ -172,11 +176,20 @@ export class Queue<Data = unknown> {
         const { job, running, failed } = await this.#read(kv, id);
         if (job.value === undefined) return false;
         const record = parseJob(job.value)?.record;
-        const own = [keys.job, keys.running, keys.claim, keys.failed].map((prefix) => prefix + id);
-        if (record !== undefined) own.push(keys.dueKey({ id, due: record.due }));
-        const removal = { if: [job, running, failed].map(unchanged), then: deletes(...own) };
+        const dueKeys = record === undefined ? [] : [keys.dueKey({ id, due: record.due })];
+        const then = deletes(keys.running + id, keys.claim + id, ...dueKeys);
+        const stop = { if: [job, running, failed].map(unchanged), then };
+        const removal = merged(stop, { then: deletes(keys.job + id, keys.failed + id) });
         const ending = failed.value === undefined ? record?.give_up : undefined;
-        if (await moveWith(senderOf(kv), removal, ending)) return true;
+        try {
+          if (await moveWith(senderOf(kv), removal, ending)) return true;
+        } catch (refusal) {
+          if (ending === undefined || !isRefusedForGood(refusal)) throw refusal;
+          const error = `it was cancelled; ${GIVING_UP_REFUSED}: ${refusal.message}`;
+          const notice = keys.setAside(id, { attempts: record!.attempts, error });
+          if (!await senderOf(kv)(merged(stop, notice))) continue;
+          throw new QuartetError({ ...refusal.failure, message: `the job is set aside: ${error}` });
+        }
       }
     });
   }

@@ -3,7 +3,7 @@ import { attempt } from "../../base/attempt.ts";
 import { mark } from "../../base/mark.ts";
 import { isFields, show } from "../../protocol/fields.ts";
 import { deletes, type JobRecord, merged, type Move, moveWith, type QueueKeys } from "./queue_keys.ts";
-import { isRefusedForGood, JoinedMoves, type SendMove } from "./queue_moves.ts";
+import { GIVING_UP_REFUSED, isRefusedForGood, JoinedMoves, type SendMove } from "./queue_moves.ts";
 import type { WorkTerms } from "./queue_options.ts";
 import type { JobEnding } from "./queue_types.ts";
 import type { ReplicaTime } from "./replica_time.ts";
@@ -44,28 +44,28 @@ export class JobEndings {
       if (!isRefusedForGood(error)) throw error;
       mark("queue: the ending of a job refused");
       // Do not try the job again, because its work is done.
-      await this.#setAside(job, `the handler has returned, but its ending was refused: ${error.message}`);
+      await this.setAside(job, `the handler has returned, but its ending was refused: ${error.message}`);
     }
   }
 
-  /** Counts a failed attempt. */
-  async fail(job: Attempt, error: string): Promise<void> {
+  /** Counts a failed attempt. The backoff is `stretch` times as long as usual. */
+  async fail(job: Attempt, error: string, stretch = 1): Promise<void> {
     const { id, record, release } = job;
     const { attempts: attemptsMax, backoffMs } = this.#terms;
     const attempts = record.attempts + 1;
-    if (attempts >= attemptsMax) return await this.#setAside(job, error);
+    if (attempts >= attemptsMax) return await this.setAside(job, error);
     const doubledMs = backoffMs * 2 ** Math.min(record.attempts, 32);
     const due = await this.#time.nextMicros() +
-      1000 * Math.min(doubledMs, Math.max(backoffMs, BACKOFF_MS_MAX));
+      Math.floor(1000 * stretch * Math.min(doubledMs, Math.max(backoffMs, BACKOFF_MS_MAX)));
     try {
       await this.#send(merged(release, this.#keys.enqueue(id, { ...record, due, attempts, error })));
     } catch (refusal) {
       if (!isRefusedForGood(refusal)) throw refusal;
-      await this.#setAside(job, `${error}; the job could not be stored again: ${refusal.message}`);
+      await this.setAside(job, `${error}; the job could not be stored again: ${refusal.message}`);
     }
   }
 
-  async #setAside({ id, record, release }: Attempt, error: string): Promise<void> {
+  async setAside({ id, record, release }: Attempt, error: string): Promise<void> {
     mark("queue: a job set aside");
     const move = (error: string): Move =>
       merged(release, this.#keys.setAside(id, { attempts: record.attempts + 1, error }));
@@ -73,7 +73,7 @@ export class JobEndings {
       await moveWith(this.#send, move(error), record.give_up);
     } catch (refusal) {
       if (!isRefusedForGood(refusal)) throw refusal;
-      await this.#send(move(`${error}; the operations for giving up were refused: ${refusal.message}`));
+      await this.#send(move(`${error}; ${GIVING_UP_REFUSED}: ${refusal.message}`));
     }
   }
 }

@@ -14,6 +14,8 @@ const JOINED_CHARS_MAX = 32 * 1024;
 /** The errors that a transaction gets for what it contains, and so would get again. */
 const REFUSALS: readonly string[] = ["conflict", "malformed_request", "too_large", "unsupported_version"];
 
+export const GIVING_UP_REFUSED = "the operations for giving up were refused";
+
 export function isRefusedForGood(error: unknown): error is QuartetError {
   return error instanceof QuartetError && REFUSALS.includes(error.code);
 }

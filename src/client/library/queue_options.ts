@@ -1,7 +1,7 @@
 /** Checks the arguments of the methods of a queue. Each function throws `QuartetError`. @module */
 import { parseSpan } from "../../base/span_text.ts";
 import { isFields, unknownField, wrongField } from "../../protocol/fields.ts";
-import { TTL_MS_MAX } from "../../protocol/limits.ts";
+import { TRANSACTION_PARTS_MAX, TTL_MS_MAX } from "../../protocol/limits.ts";
 import { CONDITION_FIELDS } from "../../protocol/request_fields.ts";
 import { parseTransaction } from "../../transport/codec/transaction.ts";
 import { leaseTtlMs } from "./lease.ts";
@@ -11,6 +11,9 @@ import { orThrow, QuartetError, refuse } from "./quartet_error.ts";
 import type { Move } from "./queue_keys.ts";
 import type { JobEnding, WorkOptions } from "./queue_types.ts";
 import { refuseWrongBounds } from "./selection.ts";
+
+/** The queue's own transactions have up to eight conditions and operations. */
+const ENDING_PARTS_MAX = TRANSACTION_PARTS_MAX - 8;
 
 /** The options of `work`, with their defaults. */
 export interface WorkTerms {
@@ -57,6 +60,15 @@ export function checkedEnding(name: string, ending: JobEnding): Move {
     if: conditions.map((condition) => withoutFunctions(copyFields(condition, CONDITION_FIELDS))),
     then: then.map((operation) => withoutFunctions(copyOperation(operation))),
   };
-  if (copy.if.length + copy.then.length > 0) orThrow(parseTransaction(copy));
+  const partCount = copy.if.length + copy.then.length;
+  if (partCount > ENDING_PARTS_MAX) {
+    refuse(`${name} takes at most ${ENDING_PARTS_MAX} conditions and operations`);
+  }
+  if (partCount > 0) orThrow(parseTransaction(copy));
+  const written = copy.then.flatMap((each) =>
+    each.op === "get" || each.op === "delete_range" ? [] : each.key
+  );
+  const twice = written.find((key, at) => written.indexOf(key) < at);
+  if (twice !== undefined) refuse(`${name} writes the key ${describe(twice)} twice; write each key once`);
   return copy;
 }

@@ -61,7 +61,8 @@ export interface Job<Data> {
   readonly signal: AbortSignal;
   /**
    * Adds conditions and operations to the transaction that ends the job if the handler returns. If a condition fails,
-   * the job ends without any of these operations. If they are refused for good, it is set aside.
+   * the job ends without any of these operations. If they are invalid or refused for good, it is set aside. An ending has
+   * up to 120 conditions and operations.
    */
   readonly endWith: (ending: JobEnding) => void;
 }

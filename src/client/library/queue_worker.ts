@@ -29,11 +29,20 @@ import type { ReplicaTime } from "./replica_time.ts";
 /** The claim of a job has one condition and three operations. */
 const CLAIMED_COUNT_MAX = TRANSACTION_PARTS_MAX / 4;
 
+/** With one more job, which shows whether any is left, a listing fills one page. */
+const LISTED_COUNT_MAX = PAGE_COUNT_MAX - 1;
+
+/** The spread shrinks by this factor with each race that the worker wins. */
+const SPREAD_DECAY = 0.95;
+
 /** The pause after a request has failed for a reason that may pass. */
 const AGAIN_MS = 250;
 
 /** A worker looks for the jobs of dead workers, and for jobs that its watch has missed, at least this often. */
 const CHECK_MS_MAX = 3000;
+
+/** The job of a dead worker waits up to this many backoffs longer than one that has failed. */
+const LOST_STRETCH_MAX = 3;
 
 const LOST = "the worker has died, or lost its claim";
 
@@ -57,6 +66,8 @@ export class QueueWorker<Data> {
   readonly #checkMs: number;
   readonly #stop = new AbortController();
   readonly #running = new Set<Promise<void>>();
+  /** The handlers that have not returned yet. A place is free again while its job is still being ended. */
+  #busyCount = 0;
   /** Ends the pause of the loop that claims. */
   #wake = new AbortController();
   /** What that loop waits for: a free place, or a job that is due before this time. */
@@ -66,6 +77,8 @@ export class QueueWorker<Data> {
    * loses, so that workers stop competing for the first jobs.
    */
   #spread = 1;
+  /** Set while more jobs are due than the worker can take. It needs no watch then. Aborts when that ends. */
+  #backlog: AbortController | undefined;
   /** The most jobs that one transaction claims. */
   #claimedMax = CLAIMED_COUNT_MAX;
   /** The first lasting error. */
@@ -87,7 +100,7 @@ export class QueueWorker<Data> {
     for (const each of [this.#terms.signal, calls.draining, calls.closed]) {
       onAbort(stopped, onAbort(each, () => this.#stop.abort()));
     }
-    onAbort(stopped, () => this.#wake.abort());
+    onAbort(stopped, () => [this.#wake, this.#backlog].forEach((each) => each?.abort()));
     const steps = [() => this.#claimAndWait(), () => this.#watch(), () => this.#returnLostJobs()];
     await Promise.all(steps.map(async (step) => {
       while (!stopped.aborted) await this.#insist(step, () => stopped.aborted);
@@ -116,7 +129,8 @@ export class QueueWorker<Data> {
   }
 
   async #watch(): Promise<void> {
-    const { kv, keys } = this.#place;
+    const { kv, keys, calls: { clock } } = this.#place;
+    if (this.#backlog !== undefined) return await pause(clock, this.#checkMs, this.#backlog.signal);
     let hasBegun = false;
     const onProgress = (): void => {
       // Look again once the watch has begun, because it does not report the jobs that were added before.
@@ -125,6 +139,7 @@ export class QueueWorker<Data> {
     };
     try {
       for await (const { key, value } of kv.watch(keys.due, { signal: this.#stop.signal, onProgress })) {
+        if (this.#backlog !== undefined) return;
         if (value === undefined || this.#awaited === "place") continue;
         if ((keys.parseDueKey(key)?.due ?? Infinity) < this.#awaited) this.#wake.abort();
       }
@@ -134,29 +149,37 @@ export class QueueWorker<Data> {
     }
   }
 
+  get #freeCount(): number {
+    return Math.min(LISTED_COUNT_MAX, this.#terms.concurrency - this.#busyCount);
+  }
+
   async #claimAndWait(): Promise<void> {
     const { calls: { clock }, time } = this.#place;
     const wake = new AbortController();
     this.#wake = wake;
-    const freeCount = Math.min(PAGE_COUNT_MAX, this.#terms.concurrency - this.#running.size);
-    if (freeCount === 0) {
+    if (this.#freeCount === 0) {
       this.#awaited = "place";
       return await pause(clock, this.#checkMs, wake.signal);
     }
     this.#awaited = Infinity;
-    const nextDue = await this.#claimDue(freeCount);
+    const nextDue = await this.#claimDue();
     this.#awaited = nextDue;
+    if (nextDue > 0) this.#backlog?.abort();
+    this.#backlog = nextDue > 0 ? undefined : this.#backlog ?? new AbortController();
     const waitMs = Math.ceil((nextDue - await time.nowMicros()) / 1000);
     if (waitMs > 0) await pause(clock, Math.min(waitMs, this.#checkMs), wake.signal);
   }
 
-  /** Claims and starts due jobs. Resolves to the time at which there may be more. */
-  async #claimDue(freeCount: number): Promise<number> {
-    const count = Math.min(PAGE_COUNT_MAX, freeCount * this.#spread);
-    const first = await this.#firstJobs(count);
+  /** Claims and starts due jobs. Resolves to the time at which there may be more, which is 0 if some are left. */
+  async #claimDue(): Promise<number> {
+    const choiceCount = (): number => Math.floor(this.#freeCount * this.#spread);
+    // List enough jobs for all places, because more may be free by the time of the answer.
+    const listedCount = Math.min(LISTED_COUNT_MAX, Math.max(this.#terms.concurrency, choiceCount()));
+    const first = await this.#firstJobs(listedCount + 1);
     const now = await this.#place.time.nowMicros();
     const due = first.filter((job) => job.due <= now);
-    const begin = this.#random.below(Math.max(0, due.length - freeCount) + 1);
+    const freeCount = this.#freeCount;
+    const begin = this.#random.below(Math.max(0, Math.min(choiceCount(), due.length) - freeCount) + 1);
     const chosen = due.slice(begin, begin + freeCount);
     const jobs = (await Promise.all(chosen.map((job) => this.#read(job)))).filter((job) => job !== undefined);
     const claims: Promise<boolean>[] = [];
@@ -168,8 +191,8 @@ export class QueueWorker<Data> {
       this.#spread = Math.min(PAGE_COUNT_MAX, 4 * this.#spread);
       return 0;
     }
-    const hasLeftSome = due.length > chosen.length || due.length === count;
-    this.#spread = hasLeftSome ? Math.ceil(this.#spread / 2) : 1;
+    const hasLeftSome = due.length > chosen.length;
+    this.#spread = hasLeftSome ? Math.max(1, this.#spread * SPREAD_DECAY) : 1;
     return hasLeftSome ? 0 : first[due.length]?.due ?? Infinity;
   }
 
@@ -240,7 +263,6 @@ export class QueueWorker<Data> {
       const running = this.#runJob({ ...job, release: keys.release(job.id, token) }, lease).then(() => {
         lease.stopRenewing();
         this.#running.delete(running);
-        if (this.#awaited === "place") this.#wake.abort();
       });
       this.#running.add(running);
     }
@@ -248,25 +270,25 @@ export class QueueWorker<Data> {
   }
 
   async #runJob(job: ReadJob & Attempt, lease: RenewedKey): Promise<void> {
-    const { error, ending } = await this.#callHandler(job, lease);
+    this.#busyCount++;
+    const end = await this.#callHandler(job, lease);
+    this.#busyCount--;
+    if (this.#awaited === "place") this.#wake.abort();
     // Leave the job to `#returnLostJobs` if its claim is lost, because the handler may have returned only for that reason.
     if (lease.signal.aborted) return mark("queue: a handler has lost its claim");
-    await this.#insist(
-      () => error === undefined ? this.#endings.finish(job, ending) : this.#endings.fail(job, error),
-      () => this.#stop.signal.aborted && lease.signal.aborted,
-    );
+    await this.#insist(end, () => this.#stop.signal.aborted && lease.signal.aborted);
   }
 
-  async #callHandler(
-    { id, data, record }: ReadJob,
-    lease: RenewedKey,
-  ): Promise<{ error?: string; ending?: Move }> {
+  /** Resolves to the function that ends the attempt. */
+  async #callHandler(job: ReadJob & Attempt, lease: RenewedKey): Promise<() => Promise<void>> {
+    const { id, data, record } = job;
     const { calls } = this.#place;
     // Give the handler a signal of its own, because that of the lease also aborts when the job has ended.
     const lost = new AbortController();
     const stopListening = onAbort(lease.signal, () => lost.abort(lease.signal.reason));
     let ending: Move | undefined;
     let hasReturned = false;
+    let hasWrongEnding = false;
     calls.lockedWorkCount++;
     try {
       await this.#handle({
@@ -282,12 +304,16 @@ export class QueueWorker<Data> {
           if (hasReturned) {
             refuse("endWith comes too late, because the job's handler has ended; await your work in it");
           }
-          ending = merged(ending ?? {}, checkedEnding("endWith", more));
+          hasWrongEnding = true;
+          ending = checkedEnding("endWith", merged(ending ?? {}, checkedEnding("endWith", more)));
+          hasWrongEnding = false;
         },
       });
-      return { ending };
+      return () => this.#endings.finish(job, ending);
     } catch (thrown) {
-      return { error: errorText(thrown) };
+      const error = errorText(thrown);
+      // Do not try again after a wrong ending, because the handler would repeat its work and fail alike.
+      return () => hasWrongEnding ? this.#endings.setAside(job, error) : this.#endings.fail(job, error);
     } finally {
       hasReturned = true;
       calls.lockedWorkCount--;
@@ -309,7 +335,9 @@ export class QueueWorker<Data> {
       mark("queue: the job of a dead worker returned");
       const release = merged(keys.release(id, token), { if: [{ key: keys.claim + id, absent: true }] });
       const record = parseJob(value)?.record;
-      if (record !== undefined) return await this.#endings.fail({ id, record, release }, LOST);
+      // Spread the jobs over time, because one of them may have crashed the worker, and would take the others along again.
+      const stretch = 1 + this.#random.below(LOST_STRETCH_MAX * 1000) / 1000;
+      if (record !== undefined) return await this.#endings.fail({ id, record, release }, LOST, stretch);
       const error = `the key ${keys.job + id} holds no job`;
       await kv.transaction(
         merged(release, value === undefined ? {} : keys.setAside(id, { attempts: 0, error })),

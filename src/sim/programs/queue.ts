@@ -27,6 +27,8 @@ const TEXT_KEY = `${QUEUE_ROOT}text`;
 /** After the faults, the workers get this long to end all jobs, if the scenario has that much time. */
 const DRAIN_MS = 12_000;
 
+const STEP_MS_MAX = 2000;
+
 interface Data {
   readonly isCounted: boolean;
 }
@@ -59,9 +61,12 @@ export class QueuePrograms {
 
   /** Kills the workers, and judges what they have left. Requires: the faults have ended `calmMs` ago. */
   readAgain(calmMs: number): void {
-    const { world, scenario: { phases } } = this.#options;
+    const { world, scenario: { phases, faults } } = this.#options;
     for (const { kv } of this.#workers.splice(0)) kv.close();
-    const mustBeDrained = calmMs >= DRAIN_MS && phases.restMs !== undefined && !phases.safetyOnly;
+    // After a clock has been set back, due times and claims wait until it has caught up.
+    const hasStep = faults.some(({ kind, skewMs }) => kind === "clock" && Math.abs(skewMs) > STEP_MS_MAX);
+    const mustRest = phases.restMs !== undefined && !phases.safetyOnly;
+    const mustBeDrained = calmMs >= DRAIN_MS && mustRest && !hasStep;
     const judge = (keys: ReadonlyMap<string, string>): void => {
       world.trace(`queue: ${this.#facts.added.size} jobs were added, and ${keys.size} keys are left`);
       for (const { kind, text } of judgeQueue(keys, this.#facts, { mustBeDrained })) this.#report(kind, text);

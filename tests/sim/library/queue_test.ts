@@ -153,6 +153,27 @@ Deno.test("An ending is dropped if its condition fails, and sets its job aside i
   assertEquals([runCount, await queue.get("deleted"), await kv.get("pending")], [3, undefined, undefined]);
 });
 
+Deno.test("A job is set aside at once if its ending is invalid, or if a cancel cannot give it up", async () => {
+  await using stage = await Stage.start();
+  const { cluster, kv, queue } = stage;
+  await kv.put("text", "no number");
+  await stage.addWithQuota("cancelled", { then: [{ op: "increment", key: "text", by: 1 }] });
+  await assertRejects(() => queue.cancel("cancelled"), QuartetError, "the job is set aside");
+  for (const id of ["twice", "no text"]) await stage.addWithQuota(id);
+  let runCount = 0;
+  await stage.work(({ id, endWith }) => {
+    runCount++;
+    endWith(GIVE_BACK);
+    endWith(id === "twice" ? GIVE_BACK : { then: [{ op: "put", key: "k", value: {} as never }] });
+  });
+  await cluster.advance(5000);
+  assertEquals(
+    [runCount, await kv.get("pending"), await queue.counts()],
+    [2, "1", { ...NO_JOBS, failed: 3 }],
+  );
+  assert(await queue.cancel("cancelled"));
+});
+
 Deno.test("A long job keeps its claim, a dead worker's job returns, and a death in the last attempt gives up", async () => {
   await using stage = await Stage.start();
   const { cluster, kv, queue } = stage;
@@ -168,7 +189,7 @@ Deno.test("A long job keeps its claim, a dead worker's job returns, and a death 
   await cluster.advance(60_000);
   assertEquals([attempts, (await queue.get("a"))!.state], [[1], "running"]);
   first.close();
-  await cluster.until(() => attempts.length === 2, { withinMs: 15_000 });
+  await cluster.until(() => attempts.length === 2, { withinMs: 18_000 });
   second.close();
   await stage.work(handle, { attempts: 2 });
   await cluster.advance(15_000);
@@ -280,6 +301,8 @@ Deno.test("A queue refuses what it cannot use, before it stores or claims anythi
     ["else", () => queue.add(1, { giveUpWith: { else: [] } as object })],
     ["then[0]", () => queue.add(1, { giveUpWith: { then: [{ op: "incr", key: "n" } as never] } })],
     ["giveUpWith", () => queue.add(1, { giveUpWith: [{ op: "delete", key: "n" }] as never })],
+    ["twice", () => queue.add(1, { giveUpWith: { then: [...GIVE_BACK.then!, ...GIVE_BACK.then!] } })],
+    ["at most 120", () => queue.add(1, { giveUpWith: { if: Array(121).fill(GIVE_BACK.if![0]) } })],
     ["concurrency", () => queue.work(() => {}, { concurrency: 0 })],
     ["function", () => queue.work({} as never)],
     ["strong", () => kv.keyspace("loose").queue("mails").add(1)],

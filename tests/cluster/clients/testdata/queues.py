@@ -84,6 +84,15 @@ class Queues(unittest.TestCase):
         until(lambda: self.queue.counts() == {**NO_JOBS, "failed": 1})
         self.assertIn("its ending was refused", self.queue.get("refused").error)
 
+    def test_a_job_is_set_aside_at_once_if_its_ending_is_invalid_or_a_cancel_cannot_give_it_up(self):
+        self.kv.put(self.name, "text")
+        self.queue.add(1, id="cancelled", give_up_then=self.give_back)
+        self.assertRaisesRegex(QuartetError, "the job is set aside", self.queue.cancel, "cancelled")
+        self.queue.add("я" * 200_000)
+        self.work(lambda job: job.end_with(then=self.give_back * 2), backoff=3600)
+        until(lambda: self.queue.counts() == {**NO_JOBS, "failed": 2})
+        self.assertTrue(self.queue.cancel("cancelled"))
+
     def test_a_long_job_keeps_its_claim_until_its_worker_dies_or_it_is_cancelled(self):
         self.queue.add(1, id="a", give_up_then=self.give_back)
         started, ended = [], []
@@ -132,6 +141,7 @@ class Queues(unittest.TestCase):
 
         for call in [lambda: self.queue.add(object()), lambda: self.queue.add(1, id=""),
                      lambda: self.queue.add(1, delay="soon"), lambda: self.queue.add(1, give_up_then=[{"op": "incr"}]),
+                     lambda: self.queue.add(1, give_up_if=[{"key": "k", "exists": False}]),
                      lambda: self.queue.work(print, concurrency=0), lambda: self.queue.work(asynchronous)]:
             self.assertRaises((TypeError, ValueError), call)
         self.assertTrue(self.is_empty())
