@@ -17,11 +17,19 @@ export interface Choices {
   readonly speed: number;
   readonly isPlaying: boolean;
   readonly showsHint: boolean;
+  readonly key?: string;
+  /** Absent while the field has the page's suggestion. */
+  readonly value?: string | undefined;
 }
 
-/** Encodes the choices, such as `r3,ONE,0.25,play,hint`. */
-export function encodeChoices({ through, level, speed, isPlaying, showsHint }: Choices): string {
-  return [through, level, speed, isPlaying && "play", showsHint && "hint"].filter(Boolean).join();
+/** Encodes the choices, such as `r3,ONE,0.25,play,hint,key=x,value=red`. */
+export function encodeChoices(
+  { through, level, speed, isPlaying, showsHint, key, value }: Choices,
+): string {
+  const fields = Object.entries({ key, value }).map(([name, text]) =>
+    text !== undefined && new URLSearchParams({ [name]: text })
+  );
+  return [through, level, speed, isPlaying && "play", showsHint && "hint", ...fields].filter(Boolean).join();
 }
 
 /** Parses the text of `encodeChoices`; undefined if it is invalid for this kind of keyspace. */
@@ -31,5 +39,7 @@ export function parseChoices(text: string, kind: Kind): Choices | undefined {
   const level = levelsOf(kind).find((each) => each === levelText);
   const speed = SPEEDS.find(([each]) => String(each) === speedText)?.[0];
   if (!isReplica || level === undefined || speed === undefined) return undefined;
-  return { through, level, speed, isPlaying: flags.includes("play"), showsHint: flags.includes("hint") };
+  const fields = new URLSearchParams(flags.join("&"));
+  const typed = Object.fromEntries([...fields].filter(([name]) => name === "key" || name === "value"));
+  return { through, level, speed, isPlaying: fields.has("play"), showsHint: fields.has("hint"), ...typed };
 }

@@ -5,7 +5,7 @@
 import { listed } from "../base/counted.ts";
 import { deedOf } from "../checker/headline.ts";
 import type { Operation } from "../checker/history/history.ts";
-import { h, type Markup, picture, shortened, tint } from "../view/pictures/markup.ts";
+import { fitting, h, type Markup, picture, shortened, tint } from "../view/pictures/markup.ts";
 import type { Asked, Run, StoredValues } from "./run.ts";
 import { type Flight, MESSAGE_KINDS } from "./traffic.ts";
 
@@ -90,7 +90,7 @@ function copy(stored: StoredValues, id: string, { x, y }: Point): Markup {
     `g.pill.${tint(live[0]!)}`,
     {},
     h("rect", { x: x - COPY_WIDTH / 2, y: y - 10, width: COPY_WIDTH, height: 20, rx: 7 }),
-    h("text", { x, y }, valuesText(live)),
+    h("text", { x, y }, fitting(valuesText(live), COPY_WIDTH)),
   );
 }
 

@@ -44,7 +44,12 @@ export function logs(run: Run): Markup {
 export function logsDiagram(run: Run): Markup {
   return raftPicture(
     KEYSPACE,
-    run.members.map(({ id, groups: [group] }) => ({ id, group, entries: run.entriesOn(id) })),
+    run.members.map(({ id, isDown, groups: [group] }) => ({
+      id,
+      group,
+      isUp: !isDown,
+      entries: run.entriesOn(id),
+    })),
   );
 }
 

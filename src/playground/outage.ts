@@ -1,6 +1,7 @@
-/** Explains why Raft has no leader, or has lost its data. @module */
+/** Explains why Raft has no leader, or has lost its data, and what a new replica waits for. @module */
 import { listed } from "../base/counted.ts";
 import type { SimReplica } from "../sim/world/sim_replica.ts";
+import { moveText } from "../view/moves.ts";
 
 interface Cluster {
   readonly members: readonly SimReplica[];
@@ -28,4 +29,13 @@ export function outageOf(run: Cluster): string | undefined {
   }
   if (!run.isRefounded) return undefined;
   return "All disks were wiped, so the replicas began a new, empty group. No protocol survives the loss of every copy.";
+}
+
+/** What the change of the members waits for, in the words of `status`. */
+export function changeOf({ members }: Cluster): string | undefined {
+  const known = members.flatMap(({ configStatus }) => configStatus ?? []).sort((a, b) => b.number - a.number);
+  const { step, number } = known[0] ?? {};
+  if (step === undefined) return undefined;
+  const waiting = known.find((each) => each.number === number && each.waits_for !== undefined);
+  return `A replica is being added: ${moveText(step, waiting?.waits_for)}.`;
 }

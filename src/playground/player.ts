@@ -20,6 +20,8 @@ export interface Browser {
   readonly prefersStill: boolean;
   nowMs(): number;
   setLink(link: string): void;
+  /** Keeps the present link in the browser's history. */
+  keepLink(): void;
   openManual(page: string, heading: string): void;
 }
 
@@ -58,8 +60,11 @@ export class Player {
   /** Whether the run has yet to reach the time of the link that was opened. */
   #isOpening = false;
   #putCount = 0;
+  #suggested = "";
   /** Whether earlier links of this tab had solutions when the present one was opened. */
   #hadSolutions = false;
+  /** The link of the run that a menu or "Start over" has replaced. */
+  #replaced: string | undefined;
 
   constructor(browser: Browser, link: string, { isReload = false } = {}) {
     this.browser = browser;
@@ -100,11 +105,19 @@ export class Player {
 
   /** Starts a new cluster. */
   reset(changes: Partial<Plan>): void {
+    const isInUse = this.#next === undefined && this.run.plan.actions.length > 0;
+    const replaced = isInUse ? this.#link : this.#replaced;
+    if (isInUse) this.browser.keepLink();
     this.#begin({ ...this.#next ?? this.run.plan, ...changes, actions: [] });
+    // In a challenge that has just been chosen, "Back" goes to its beginning.
+    if (replaced === undefined || changes.challenge) return;
+    this.#replaced = replaced;
+    this.notice = "This is a new cluster. “Back” returns to the run that it has replaced.";
   }
 
   #begin(plan: Plan): void {
     this.#next = plan;
+    this.#replaced = undefined;
     this.shownMs =
       this.furthestMs =
       this.#putCount =
@@ -127,6 +140,7 @@ export class Player {
       const count = ++this.#putCount;
       this.value = COLORS[count % COLORS.length]! + (Math.floor(count / COLORS.length) || "");
     } while (used.has(this.value));
+    this.#suggested = this.value;
   }
 
   act(action: Action): void {
@@ -155,8 +169,10 @@ export class Player {
     this.#awaitsMessage = false;
   }
 
-  /** Goes back to just before the last action. */
+  /** Goes back to just before the last action, or else to the run that this one has replaced. */
   back(): void {
+    const isFresh = this.#next !== undefined || this.run.doneCount === 0;
+    if (isFresh && this.#replaced !== undefined) return this.open(this.#replaced);
     this.seek(this.run.plan.actions[this.run.doneCount - 1]?.atMs ?? 0);
   }
 
@@ -194,7 +210,7 @@ export class Player {
     if (!this.#isOpening && !run.replica(this.through).isMember) this.through = "r1";
     this.furthestMs = Math.max(this.furthestMs, this.shownMs);
     // Save also while a playing run lags behind. Otherwise a reload on a slow machine would undo the last clicks.
-    if (!this.isSeeking) this.#saveLink();
+    if (!this.isSeeking) browser.setLink(this.#link);
     if (run.nowMs < this.shownMs) return;
     this.#awaitsMessage = false;
     if (run.nowMs >= RUN_MS_MAX) {
@@ -203,11 +219,11 @@ export class Player {
     }
   }
 
-  #saveLink(): void {
+  get #link(): string {
     const atMs = Math.ceil(this.shownMs / STEP_MS) * STEP_MS;
-    this.browser.setLink(
-      encodeLink(this.run.plan, atMs) + this.solved.encode() + CHOSEN + encodeChoices(this),
-    );
+    const value = this.value === this.#suggested ? undefined : this.value;
+    return encodeLink(this.run.plan, atMs) + this.solved.encode() + CHOSEN +
+      encodeChoices({ ...this, value });
   }
 
   #planActions(): void {

@@ -13,6 +13,7 @@ import { compareVersions, type HistoryVersion, type Operation } from "../checker
 import type { Message } from "../messages/envelope.ts";
 import { dataKey } from "../placement/store_keys.ts";
 import type { Level } from "../protocol/level.ts";
+import type { ShownEntry } from "../protocol/log_end.ts";
 import { beginOperation, type KeyRequest } from "../sim/clients/record.ts";
 import { parseScenario } from "../sim/scenario/document.ts";
 import { NO_FAULT, replicaName, type Scenario } from "../sim/scenario/scenario.ts";
@@ -21,8 +22,6 @@ import { settle } from "../sim/world/settle.ts";
 import type { SimReplica } from "../sim/world/sim_replica.ts";
 import { decodeRecord } from "../versions/record.ts";
 import type { Version } from "../versions/version.ts";
-import type { DrawnEntry } from "../view/pictures/raft.ts";
-import { storedEntries } from "./log_entries.ts";
 import { lostMajority } from "./outage.ts";
 import { type Action, KINDS, type Plan, REPLICAS_MAX } from "./plan.ts";
 import { carries, type Flight, type MessageKind, offeredBy, serves, Traffic } from "./traffic.ts";
@@ -98,7 +97,7 @@ export class Run {
    * The first entries of the Raft log, by index. They are recorded during startup, because Raft applies and drops them
    * before the page shows anything.
    */
-  readonly #firstEntries = new Map<number, DrawnEntry>();
+  readonly #firstEntries = new Map<number, ShownEntry>();
   readonly #busy = new Set<number>();
 
   private constructor(plan: Plan) {
@@ -117,7 +116,9 @@ export class Run {
       while (!isOver()) {
         assert(run.nowMs < 30_000, "the cluster does not start");
         await run.#pass(100);
-        for (const [index, entry] of storedEntries(run.replica("r1"))) run.#firstEntries.set(index, entry);
+        for (const entry of run.replica("r1").logEnd(KEYSPACE)?.entries ?? []) {
+          run.#firstEntries.set(entry.index, entry);
+        }
       }
     };
     for (const replica of run.members) replica.start();
@@ -157,10 +158,10 @@ export class Run {
     return record === undefined ? [] : decodeRecord(record);
   }
 
-  entriesOn(id: string): Map<number, DrawnEntry> {
+  entriesOn(id: string): ShownEntry[] {
     const replica = this.replica(id);
     const isInFirstGroup = replica.groups[0]?.group === this.#firstGroup;
-    return new Map([...isInFirstGroup ? this.#firstEntries : [], ...storedEntries(replica)]);
+    return [...replica.logEnd(KEYSPACE)?.entries ?? [], ...isInFirstGroup ? this.#firstEntries.values() : []];
   }
 
   has(id: string, key: string, version: HistoryVersion): boolean {

@@ -9,7 +9,7 @@ import { CHALLENGES } from "./challenges.ts";
 import { SPEEDS } from "./choices.ts";
 import { requestDiagram, violationDiagram } from "./diagrams.ts";
 import { chip, logs, mechanisms } from "./mechanisms.ts";
-import { outageOf } from "./outage.ts";
+import { changeOf, outageOf } from "./outage.ts";
 import {
   CLOCKS_S,
   isText,
@@ -159,7 +159,7 @@ function verdictWords(
 }
 
 function verdict({ run }: Player, findings: Findings): Markup {
-  const outage = run.plan.kind === "strong" ? outageOf(run) : undefined;
+  const outage = (run.plan.kind === "strong" ? outageOf(run) : undefined) ?? changeOf(run);
   const [look, title, text] = verdictWords(run, findings);
   return h(
     `div.verdict.${outage && look === "good" ? "notable" : look}`,
@@ -355,7 +355,7 @@ function challenge(player: Player): Markup {
 
 function requestForm(player: Player): Markup {
   const { run, key, value } = player;
-  const field = (label: string, name: "key" | "value"): Markup =>
+  const field = (label: string, name: "key" | "value", onEnter: () => void): Markup =>
     h(
       "label",
       {},
@@ -365,11 +365,13 @@ function requestForm(player: Player): Markup {
         maxlength: TEXT_CHARS_MAX,
         autocapitalize: "off",
         oninput: ({ target }) => player[name] = target.value,
+        onkeydown: ({ key, repeat, isComposing }) => key === "Enter" && !repeat && !isComposing && onEnter(),
       }),
     );
   // In a strong keyspace, send every write as LINEARIZABLE, because all writes go through Raft. The chosen level
   // applies only to gets there.
   const send = (op: "put" | "get" | "delete") => (): void => {
+    if (!isText(player.key) || (op === "put" && !isText(player.value))) return;
     const head = [
       player.through,
       run.plan.kind === "strong" && op !== "get" ? "LINEARIZABLE" : player.level,
@@ -381,7 +383,7 @@ function requestForm(player: Player): Markup {
     "section.form",
     {},
     h("h2", {}, "Send a request through ", h("b", {}, player.through)),
-    h("div.row", {}, field("Key", "key"), field("Value", "value")),
+    h("div.row", {}, field("Key", "key", send("get")), field("Value", "value", send("put"))),
     h(
       "div.levels",
       { role: "group", "aria-label": "Level" },

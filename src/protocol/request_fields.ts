@@ -37,7 +37,7 @@ export const REQUEST_FIELDS = {
   scan: ["prefix", "after", "limit", "level", "keys_only", "reverse", "before", "watch", "snapshot"],
   count: ["prefix", "after", "before", "level", "session", "until_ms"],
   watch: ["key", "prefix", "after", "wait_ms", "revisions"],
-  inspect: ["keys", "after", "limit", "clocks"],
+  inspect: ["keys", "after", "limit", "clocks", "log"],
   register: ["client"],
 } as const satisfies Record<DataOp, readonly string[]>;
 

@@ -13,6 +13,7 @@ export type TraceWord =
   | "forwarded"
   | "parked"
   | "logged"
+  | "committed"
   | "confirmed"
   | "stamped"
   | "asked"
@@ -51,6 +52,9 @@ export interface TraceStep {
   readonly level?: Level;
   /** The number of replicas that the consistency level requires. */
   readonly required?: number;
+  /** The place of an entry in the Raft log. */
+  readonly index?: number;
+  readonly term?: number;
   /** The version that was written or read; absent if an answer had none. */
   readonly version?: VersionName;
   /** Set if `version` is a delete. */

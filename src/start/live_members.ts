@@ -97,7 +97,7 @@ export class LiveMembers implements LiveView {
       const result = joins
         ? await this.#requests.change(server.address, "add", self)
         : await this.#admit(server);
-      if (result.ok) return result;
+      if (result.ok) return ok({ ...result.value, changed: server.member.id });
       const isRefused = !joins && !isFree && result.failure.code === "conflict";
       if (isRefused || this.#clock.nowMs() > endMs) return result;
       // Retry, because the failure may pass. For example, the other server may be about to join a third server, and the

@@ -3,8 +3,9 @@ import { printable } from "../base/printable.ts";
 import type { Settings } from "../config/cluster.ts";
 import type { KeyspaceConfig } from "../config/keyspace.ts";
 import type { Sibling } from "../protocol/reply.ts";
+import { partsOf } from "../versions/dependence.ts";
 import { wallMsOf } from "../versions/stamp.ts";
-import { compareVersions, descends } from "../versions/version.ts";
+import { compareVersions, descends, directoryOrigin, type Vector } from "../versions/version.ts";
 import { replicaOf } from "./steps.ts";
 import type { Table } from "./table.ts";
 import { momentText } from "./time.ts";
@@ -24,8 +25,16 @@ export function clockTables(
     ...same[0]!,
     label: `v${index + 1}`,
     on: same.map(({ id }) => id),
+    deps: same.find(({ deps }) => deps !== undefined)?.deps,
   }));
-  const origins = new Set(versions.flatMap(({ origin, seen = {} }) => [origin, ...Object.keys(seen)]));
+  const hasDeps = mode === "eventual" && !siblings;
+  const clockOf = ({ seen = {}, deps = {} }: Sibling): [origin: string, stamp: number][] =>
+    hasDeps
+      ? Object.entries(deps).map(([name, stamp]) => [partsOf(name).origin, stamp])
+      : Object.entries(seen);
+  const origins = new Set(
+    versions.flatMap((each) => [each.origin, ...clockOf(each).map(([origin]) => origin)]),
+  );
   // Show only the replica id of each origin, unless two origins have the same one because a replica has had several
   // directories. Then show all in full.
   const nameOf = new Set([...origins].map(replicaOf)).size < origins.size ? printable : replicaOf;
@@ -36,14 +45,14 @@ export function clockTables(
     const text = value === undefined
       ? "(deleted)"
       : JSON.stringify([...value.slice(0, 2 * VALUE_CHARS_MAX)].slice(0, VALUE_CHARS_MAX).join(""));
-    const entries = Object.entries(version.seen ?? {}).sort(([, a], [, b]) => a - b).map(entryText);
+    const entries = clockOf(version).sort(([, a], [, b]) => a - b).map(entryText);
     const shown = (value?.length ?? 0) > VALUE_CHARS_MAX ? `${text}…` : text;
     return [
       label,
       shown,
       on.join(" "),
       entryText([version.origin, version.stamp]),
-      entries.join(", ") || "empty",
+      entries.join(", ") || (hasDeps && version.deps === undefined ? "?" : "empty"),
     ];
   });
   const relations = versions.slice(1).flatMap((later, index) => {
@@ -61,18 +70,46 @@ export function clockTables(
     `The clock of ${label} is full (clock_entries_max = ${clockEntriesMax}). Older entries are dropped, so a value that ` +
     "it has replaced can return as a sibling."
   );
-  const ordering = mode === "strong" ? "its log orders the writes" : "the latest write wins";
-  const notes = siblings
-    ? [
-      "An entry of a clock says: the writer had seen the writes through this replica up to this time.",
-      ...relations,
-      ...full,
-    ]
-    : [
-      `${name} keeps no siblings, so it needs no vector clocks: ${ordering}.`,
-    ];
+  const siblingNotes = [
+    "An entry of a clock says: the writer had seen the writes through this replica up to this time.",
+    ...relations,
+    ...full,
+  ];
+  const otherNotes = hasDeps
+    ? winnerNotes(versions)
+    : [`${name} needs no vector clocks: its log orders the writes.`];
+  const notes = siblings ? siblingNotes : otherNotes;
   return [{
-    rows: [["version", "value", "on", "written", "vector clock"], ...rows],
+    rows: [["version", "value", "on", "written", hasDeps ? "deps" : "vector clock"], ...rows],
     notes: rows.length === 0 ? ["No replica has this key."] : notes,
   }];
+}
+
+/** Explains why the last version wins in a keyspace without siblings. */
+function winnerNotes(versions: readonly (Sibling & { readonly label: string })[]): string[] {
+  const winner = versions.at(-1);
+  const verdicts = versions.slice(0, -1).map((other) => {
+    const { label, deps } = winner!;
+    const pair = `${label} wins over ${other.label}`;
+    if (deps === undefined) {
+      return `${pair}. Replicas of 0.16.0 cannot tell whether it follows ${other.label}.`;
+    }
+    if (dependsOn(deps, other)) return `${pair} because it follows it: its session had seen ${other.label}.`;
+    const reason = Object.keys(deps).length === 0
+      ? "it has declared no deps"
+      : `its deps lack ${other.label}`;
+    return `${pair} by its later time: ${reason}.`;
+  });
+  return [
+    ...verdicts,
+    "An entry of deps says: the writer's session had seen writes through this replica up to this time. " +
+    "A session forgets the writes that all replicas have, and a replica keeps only the version that wins.",
+  ];
+}
+
+function dependsOn(deps: Vector, { origin, stamp }: Sibling): boolean {
+  return Object.entries(deps).some(([name, until]) => {
+    const seen = partsOf(name);
+    return seen.origin === directoryOrigin(origin) && seen.after < stamp && stamp <= until;
+  });
 }

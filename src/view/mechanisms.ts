@@ -13,13 +13,23 @@ import type { Request } from "../protocol/request.ts";
 import { isLimited, lacksMonitor } from "../protocol/rights.ts";
 import type { Status } from "../protocol/status.ts";
 import { clockTables } from "./clocks.ts";
+import { logTables } from "./logs.ts";
 import { bytesText } from "./machines.ts";
 import { linkState } from "./pairs.ts";
 import { ringTables } from "./ring.ts";
 import type { Table } from "./table.ts";
 import { durationText, momentText } from "./time.ts";
 
-export const MECHANISMS = ["ring", "gossip", "clocks", "merkle", "storage", "events", "config"] as const;
+export const MECHANISMS = [
+  "ring",
+  "gossip",
+  "clocks",
+  "merkle",
+  "raft",
+  "storage",
+  "events",
+  "config",
+] as const;
 
 /** What to show, and the cluster that has it. */
 export interface Subject {
@@ -41,6 +51,7 @@ export async function show(mechanism: typeof MECHANISMS[number], subject: Subjec
   if (mechanism === "ring") return ok(ringTables(keyspace, config.members.map(({ id }) => id)));
   if (mechanism === "config") return ok(configTables(config));
   if (mechanism === "merkle") return await merkle(subject, keyspace);
+  if (mechanism === "raft") return await raft(subject, keyspace);
   if (mechanism === "clocks") {
     if (key === undefined) return fail({ code: "malformed_request", message: "clocks needs a key" });
     return await fromAll(subject, { op: "inspect", keyspace: name, keys: [key], clocks: true }, (replies) => {
@@ -54,6 +65,17 @@ export async function show(mechanism: typeof MECHANISMS[number], subject: Subjec
   return await fromAll(subject, { op: "status" }, (replies) => [
     tableOf(replies.flatMap((reply) => reply.kind === "status" ? [reply.status] : [])),
   ]);
+}
+
+function raft({ config, ask }: Subject, keyspace: Keyspace): Shown | Promise<Shown> {
+  const ids = config.members.map(({ id }) => id).filter((id) => keyspace.isHeldBy(id));
+  if (keyspace.config.mode === "strong") return logTables(ids, keyspace.name, ask);
+  const strong = [...config.keyspaces.values()].filter(({ mode }) => mode === "strong").map(({ name }) =>
+    name
+  );
+  const message = `"${keyspace.name}" is an eventual keyspace, which has no Raft log; ` +
+    `strong keyspaces: ${strong.join(", ") || "none"}`;
+  return fail({ code: "malformed_request", message });
 }
 
 /** Asks all members at once. Fails if none answers, and otherwise names those that do not. */

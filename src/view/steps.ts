@@ -8,7 +8,11 @@ const SENTENCES: Readonly<Record<TraceWord, (step: TraceStep) => string>> = {
   received: ({ level, required }) => `received the request: ${level} needs ${copies(required ?? 0)}`,
   forwarded: (step) => `forwarded the request to ${names(step)}, the coordinator`,
   parked: () => "waits until its clock is ready",
-  logged: () => "appended the write to the log, as the leader",
+  logged: ({ index, term }) =>
+    `appended the write to the log, as the leader${
+      index === undefined ? "" : `: index ${index}, term ${term}`
+    }`,
+  committed: (step) => `committed index ${step.index}: ${names(step)} acknowledged it`,
   confirmed: ({ message = "with a majority" }) => `confirmed its leadership ${message}`,
   stamped: (step) => `assigned version ${held(step)}`,
   asked: (step) => `asked ${names(step)}`,

@@ -136,6 +136,8 @@ dashboardTest("The dashboard shows a stale copy, its repair by a get, and the ca
   await page.keyboard.press("ArrowRight");
   await sees(page, "svg.raft text", /^r[123] leader$/);
   await sees(page, "[role=tab]:focus", "Raft");
+  await cluster.expectExit("--keyspace ledger put account <i>9");
+  await page.locator("svg.raft .entry:not(.open) text", { hasText: "<i>9" }).nth(2).waitFor();
   await page.getByRole("tab", { name: "Vector clocks" }).click();
   await sees(page, "[role=tabpanel] td", "<b>markup</b>");
   await press(page, "Delete");

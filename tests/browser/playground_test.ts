@@ -108,7 +108,7 @@ async function repeatLink(page: Page, url: string): Promise<void> {
   await settled(page);
   await click(
     page,
-    "Back, Steady load, r2, Slow, Put, +3 s, Add replica, +3 s, Wipe disk, +3 s, Kill, Back, Next message",
+    "Stop time, Steady load, r2, Slow, Put, +3 s, Add replica, +3 s, Wipe disk, +3 s, Kill, Back, Next message",
   );
   const [hash, time] = [
     await page.innerText("#trace"),
@@ -408,4 +408,40 @@ playgroundTest("After a reload, the playground suggests a new color, so the firs
   assertEquals(await page.getByLabel("Value").inputValue(), "pink");
   await click(page, "r1 r3, r2 r3, Put, +3 s, r3, ONE, Get, +3 s");
   assertEquals(await page.locator("#solved").count(), 1);
+});
+
+playgroundTest("The playground keeps what was typed and done, and says what a new replica waits for", async (page, url) => {
+  await page.goto(`${url}#seed=1&replicas=3&kind=siblings&challenge=&at=100`);
+  await settled(page);
+  await page.getByLabel("Key", { exact: true }).fill("a,b&c=d");
+  for (const [id, value] of [["r1", "WWWWW"], ["r2", "orange"], ["r3", "漢字漢字"]]) {
+    await click(page, id!);
+    await page.getByLabel("Value").fill(value!);
+    await page.getByLabel("Value").press("Enter");
+    await settled(page);
+  }
+  await click(page, "+3 s");
+  const overflows = await page.evaluate(`[...document.querySelectorAll(".pill")].map(({ children: [box, text] }) =>
+    text.getBBox().width > box.getBBox().width)`);
+  assertEquals(overflows, Array(11).fill(false));
+
+  await page.getByLabel("Key", { exact: true }).press("Enter");
+  await page.locator(".requests li", { hasText: "get a,b&c=d" }).waitFor();
+  await page.getByLabel("Key", { exact: true }).fill("typed");
+  await page.waitForURL(/key=typed/);
+  await page.reload();
+  await settled(page);
+  assertEquals(await page.getByLabel("Key", { exact: true }).inputValue(), "typed");
+
+  for (const back of [() => click(page, "Back"), () => page.goBack()]) {
+    await page.getByLabel("Number of replicas").selectOption("5");
+    await page.getByRole("alert").filter({ hasText: "“Back” returns" }).waitFor();
+    await page.waitForURL(/replicas=5/);
+    await back();
+    await page.locator(".requests li", { hasText: "get a,b&c=d" }).waitFor();
+  }
+
+  await page.goto(`${url}#seed=1&replicas=3&kind=strong&challenge=&at=5000&do=100,kill,r3&do=1500,add`);
+  await page.locator(".verdict", { hasText: /A replica is being added: keys move \(.*r3/ }).waitFor();
+  assertEquals(await page.locator("svg.raft text", { hasText: "down" }).allTextContents(), ["r3 down"]);
 });

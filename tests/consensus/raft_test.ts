@@ -282,3 +282,11 @@ Deno.test("A broken connection is the cause of an election only if it led to the
   assertEquals(raft.cause, "silence", "the leader was heard again");
   assertEquals(member.tick(299), [], "the member waits for a whole election timeout again");
 });
+
+Deno.test("A leader that has stepped down does not give its next election the cause of its last one", () => {
+  const member = new LoneMember();
+  member.raft.campaignSoon("founding");
+  assertEquals(member.elect().raft.cause, "founding");
+  for (let count = 0; count < 20 && member.raft.role === "leader"; count++) member.tick(300);
+  assertEquals([member.raft.role, member.raft.cause], ["follower", "silence"]);
+});

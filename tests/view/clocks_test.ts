@@ -23,3 +23,24 @@ Deno.test("clocks: a full clock is named, and a version whose entry was dropped 
     "The clock of v3 is full (clock_entries_max = 2)",
   ]);
 });
+
+Deno.test("clocks: without siblings, the deps of the winner tell whether it follows another version", () => {
+  const { keyspaces, settings } = configOf({ memberCount: 1 });
+  const cases: [deps: Record<string, number> | undefined, verdict: RegExp][] = [
+    [{ "r1.a": 50 }, /because it follows it/],
+    [{ [`r1.a@${(49).toString(36)}`]: 55 }, /because it follows it/],
+    [{ [`r1.a@${(50).toString(36)}`]: 55 }, /by its later time: its deps lack v1/],
+    [{ "r1.a": 49, "r3.a": 55 }, /by its later time: its deps lack v1/],
+    [{}, /by its later time: it has declared no deps/],
+    [undefined, /0\.16\.0 cannot tell/],
+  ];
+  for (const [deps, verdict] of cases) {
+    const winner = { stamp: 60, origin: "r2.a", wall_ms: 0, value: "y" };
+    const copies = [
+      { id: "r1", versions: [{ stamp: 50, origin: "r1.a", wall_ms: 0, value: "x", deps: {} }] },
+      { id: "r2", versions: [winner] },
+      { id: "r3", versions: [{ ...winner, deps }] },
+    ];
+    assertMatch(clockTables(copies, keyspaces.get("main")!, settings)[0]!.notes![0]!, verdict);
+  }
+});

@@ -50,7 +50,8 @@ export function receiptText(
   if (receipt.beside !== undefined && receipt.beside > 0) {
     parts.push(paint.yellow(`${receipt.beside} other ${receipt.beside === 1 ? "sibling" : "siblings"}`));
   }
-  if (receipt.owed.length > 0) parts.push(paint.yellow(`owed ${namesText(receipt.owed)}`));
+  const owed = receipt.owed.map((id) => receipt.owed_down?.includes(id) ? `${id} (down)` : id);
+  if (owed.length > 0) parts.push(paint.yellow(`owed ${namesText(owed)}`));
   if (receipt.repaired.length > 0) parts.push(`repaired ${namesText(receipt.repaired)}`);
   if (receipt.version !== undefined) {
     parts.push(...writtenParts("written", receipt.version, { isRead, nowMs }));

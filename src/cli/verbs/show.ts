@@ -20,12 +20,13 @@ export const SHOW: Verb = defineVerb({
   name: "show",
   words: `${MECHANISMS.filter((name) => name !== "config").join("|")} [KEY]`,
   summary: "shows a mechanism at work: the ring, gossip, vector clocks and more",
-  details: `Changes nothing. ring, clocks and merkle are about one keyspace.
+  details: `Changes nothing. ring, clocks, merkle and raft are about one keyspace.
 
   ring        which replica holds which part of the keyspace
   gossip      what each replica knows of the others, and how old that is
-  clocks KEY  the vector clock of each version of the key, and which version descends from which
+  clocks KEY  the vector clock of each version of the key, and which version follows which
   merkle      the buckets of the Merkle trees in which two replicas differ
+  raft        each member's role, term, vote and commit index, and the last entries of its log
   storage     the write-ahead log, the memtable, and the SSTables by level
   events      the last elections, deaths and changes of the configuration
 
@@ -34,6 +35,7 @@ get --trace shows the bloom filters at work. quartet help experiments has an exp
 EXAMPLES
   quartet client show ring --keyspace items
   quartet client show clocks cart:1 --keyspace carts
+  quartet client show raft --keyspace ledger
   quartet client show events`,
   commands: MECHANISMS,
   operands: { keys: OTHER_WORDS },

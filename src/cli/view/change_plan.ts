@@ -8,6 +8,7 @@ import type { ConfigStatus } from "../../protocol/agreed.ts";
 import { durationText } from "../../view/time.ts";
 import { keyspacesIn } from "./holders.ts";
 import { bytesText } from "../../view/machines.ts";
+import { moveText } from "../../view/moves.ts";
 
 /** Options of a keyspace that do not affect the placement of its keys. */
 const OPTIONS = [
@@ -149,8 +150,8 @@ export interface MoveView extends Pick<Required<ConfigStatus>, "step"> {
 }
 
 /** Describes the current step of a move, what the step waits for, and each replica's copy progress. */
-export function moveLines({ step, waits_for = "begins", copies }: MoveView): string[] {
-  return [`keys move (${step}): ${waits_for}`, ...copyLines(copies)];
+export function moveLines({ step, waits_for, copies }: MoveView): string[] {
+  return [moveText(step, waits_for), ...copyLines(copies)];
 }
 
 /** One line for each replica that copies keys, with its progress. */

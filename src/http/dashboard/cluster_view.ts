@@ -12,12 +12,14 @@ import { isMoving } from "../../config/keyspace.ts";
 import { type CopyProgress, copyProgress } from "../../placement/move_estimates.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { ActiveFault } from "../../protocol/fault.ts";
+import type { LogEnd } from "../../protocol/log_end.ts";
 import { type Right, rightProblem } from "../../protocol/rights.ts";
 import type { Status } from "../../protocol/status.ts";
 import { REQUEST_TIME_BOUNDS_MS } from "../../replica/core/request_meter.ts";
 import { faultRows } from "../../view/faults.ts";
 import { groupRows } from "../../view/groups.ts";
 import { type Health, healthIn } from "../../view/health.ts";
+import { askLog } from "../../view/logs.ts";
 import { bytesText, clockLeadMs, clockText } from "../../view/machines.ts";
 import { agreementRows, linkRows, timingRows } from "../../view/pairs.ts";
 import { isCutOff } from "../../view/pictures/cluster.ts";
@@ -27,7 +29,7 @@ import type { Table } from "../../view/table.ts";
 import { durationText } from "../../view/time.ts";
 import type { Backend } from "../routes/route.ts";
 import { errorBody, type HttpResponse, jsonResponse } from "../server/exchange.ts";
-import { picturesOf } from "./pictures.ts";
+import { drawnGroups, picturesOf } from "./pictures.ts";
 import { startCommand } from "./start_commands.ts";
 
 /** A result is reused for this long, counted from the start of its collection. */
@@ -133,6 +135,9 @@ export class ClusterView {
       ...await this.#askMember(id),
     })));
     const rights = rightsOf(this.#backend);
+    const drawn = await Promise.all(
+      replicas.map(async (each) => ({ ...each, logs: await this.#logs(each, rights) })),
+    );
     return jsonResponse(
       200,
       {
@@ -151,7 +156,7 @@ export class ClusterView {
         replicas,
         shown: {
           ...this.#shown(replicas),
-          pictures: picturesOf(config, replicas, await this.#copies(replicas), { mayCut: rights.faults }),
+          pictures: picturesOf(config, drawn, await this.#copies(replicas), { mayCut: rights.faults }),
           rights,
           with_siblings: [...config.keyspaces.values()].filter(({ siblings }) => siblings).map(({ name }) =>
             name
@@ -159,6 +164,19 @@ export class ClusterView {
         },
       } satisfies ClusterState,
     );
+  }
+
+  async #logs({ id, status }: MemberView, { read }: Rights): Promise<Map<string, LogEnd>> {
+    const { config, askMember } = this.#backend;
+    const logs = new Map<string, LogEnd>();
+    const hasGroup = (name: string): boolean =>
+      status?.groups?.some(({ keyspace }) => keyspace === name) === true;
+    const shown = drawnGroups(config).filter(({ name }) => read.includes(name) && hasGroup(name));
+    await Promise.all(shown.map(async ({ name }) => {
+      const log = await askLog((request) => askMember(id, request, STATUS_MS), name);
+      if (log.ok && log.value !== undefined) logs.set(name, log.value);
+    }));
+    return logs;
   }
 
   async #copies(members: readonly MemberView[]): Promise<CopyProgress[]> {

@@ -297,6 +297,6 @@ function stateOf(versions: readonly Sibling[] | undefined, newest: readonly Sibl
   return versions.length === 0 ? "missing" : "stale";
 }
 
-function withoutClock({ seen: _, ...version }: Sibling): Sibling {
+function withoutClock({ seen: _seen, deps: _deps, ...version }: Sibling): Sibling {
   return version;
 }

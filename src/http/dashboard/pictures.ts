@@ -1,9 +1,10 @@
-/** The pictures of the dashboard, from the statuses of the members. @module */
+/** The pictures of the dashboard, from the statuses and logs of the members. @module */
 import { listed } from "../../base/counted.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { CopyProgress } from "../../placement/move_estimates.ts";
-import { keyspacesOf } from "../../placement/keyspace.ts";
+import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
 import type { ActiveFault } from "../../protocol/fault.ts";
+import type { LogEnd } from "../../protocol/log_end.ts";
 import type { Status } from "../../protocol/status.ts";
 import { clusterPicture } from "../../view/pictures/cluster.ts";
 import { h, type Markup } from "../../view/pictures/markup.ts";
@@ -13,12 +14,22 @@ import { movePicture, ringPicture } from "../../view/pictures/ring.ts";
 /** Maximum number of ring pictures, and of Raft pictures. The tables still list all keyspaces. */
 const PICTURES_MAX = 3;
 
+/** The strong keyspaces that get a picture of their logs. */
+export function drawnGroups(config: ClusterConfig): Keyspace[] {
+  return [...keyspacesOf(config).values()].filter(({ config }) => config.mode === "strong").slice(
+    0,
+    PICTURES_MAX,
+  );
+}
+
 export function picturesOf(
   config: ClusterConfig,
   members: readonly {
     readonly id: string;
     readonly status?: Status;
     readonly faults?: readonly ActiveFault[];
+    /** By keyspace. */
+    readonly logs?: ReadonlyMap<string, LogEnd>;
   }[],
   copies: readonly CopyProgress[],
   { mayCut }: { readonly mayCut: boolean },
@@ -47,15 +58,14 @@ export function picturesOf(
       "Each track shows the ranges that one replica holds.",
     )
   );
-  const groups = all.filter(({ config }) => config.mode === "strong").slice(0, PICTURES_MAX).map(
-    (keyspace) => {
-      const logs = members.filter(({ id }) => keyspace.isHeldBy(id)).map(({ id, status }) => ({
-        id,
-        group: status?.groups?.find((each) => each.keyspace === keyspace.name),
-      }));
-      return panel("logs", `The logs of ${keyspace.name}`, raftPicture(keyspace.name, logs), RAFT_NOTE);
-    },
-  );
+  const groups = drawnGroups(config).map((keyspace) => {
+    const drawn = members.filter(({ id }) => keyspace.isHeldBy(id)).map(({ id, status, logs }) => {
+      const log = logs?.get(keyspace.name);
+      const group = log ?? status?.groups?.find((each) => each.keyspace === keyspace.name);
+      return { id, group, isUp: status !== undefined, entries: log?.entries };
+    });
+    return panel("logs", `The logs of ${keyspace.name}`, raftPicture(keyspace.name, drawn), RAFT_NOTE);
+  });
   const cluster = clusterPicture(replicas, {
     isCut: (a, b) => cuts(a, b) || cuts(b, a),
     mayCut,

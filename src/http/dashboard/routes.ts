@@ -38,7 +38,7 @@ const SHOW_FIELDS = [
   { name: "mechanism", schema: { type: "string", enum: MECHANISMS, default: "ring" } },
   {
     name: "keyspace",
-    description: "for ring, clocks and merkle; default: `default_keyspace`",
+    description: "for ring, clocks, merkle and raft; default: `default_keyspace`",
     schema: { type: "string" },
   },
   { name: "key", description: "required for clocks", schema: { type: "string" } },

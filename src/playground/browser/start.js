@@ -32,6 +32,7 @@ const player = new Player(
       link = location.hash.slice(1);
       linkedMs = performance.now();
     },
+    keepLink: () => history.pushState(null, "", `#${link}`),
     openManual(page, heading) {
       manual.lastElementChild.replaceChildren(
         document.getElementById(`manual_${page}`).content.cloneNode("deep"),
@@ -71,7 +72,7 @@ async function frame(nowMs) {
   requestAnimationFrame(frame);
 }
 
-for (const type of ["click", "change", "keydown"]) {
+for (const type of ["click", "change", "keydown", "input"]) {
   root.addEventListener(type, ({ repeat }) => {
     root.ariaBusy = true;
     // Save the effect at once. Otherwise a reload right after it would undo it.

@@ -48,6 +48,7 @@ export function memberStatus(
 ): GroupStatus {
   const { log, role, term, commit, leader } = raft;
   const { voters, learners } = log.membership;
+  const { vote } = raft.election(nowMs);
   return {
     keyspace,
     group,
@@ -55,6 +56,7 @@ export function memberStatus(
     voter: voters.includes(self) && !isExcluded,
     leader: leader && replicaOf(leader),
     term,
+    vote: vote && replicaOf(vote),
     commit,
     applied,
     last: log.lastIndex,

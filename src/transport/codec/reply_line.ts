@@ -67,7 +67,7 @@ export class ReplyReader {
     END.lastIndex = at + head.text.length;
     const end = END.exec(line);
     if (end === null) return undefined;
-    const { coordinator, keyspace, level, required, copies, acked, owed, repaired } = head.receipt;
+    const { coordinator, keyspace, level, required, copies, acked, owed, owed_down, repaired } = head.receipt;
     const receipt: Receipt = {
       coordinator,
       keyspace,
@@ -79,6 +79,7 @@ export class ReplyReader {
       repaired: [...repaired],
       version: { stamp: Number(end[1]), origin: this.#originOf(end[2]!), wall_ms: Number(end[3]) },
       ...(end[4] && { created: true }),
+      ...(owed_down && { owed_down: [...owed_down] }),
     };
     const isWritten = value === undefined;
     return {
@@ -110,8 +111,14 @@ export class ReplyReader {
     if (receipt !== undefined) {
       const from = line.indexOf('"coordinator":');
       const to = line.indexOf(AFTER_HEAD, from);
-      const { acked, owed, repaired } = receipt;
-      const own = { ...receipt, acked: [...acked], owed: [...owed], repaired: [...repaired] };
+      const { acked, owed, owed_down, repaired } = receipt;
+      const own = {
+        ...receipt,
+        acked: [...acked],
+        owed: [...owed],
+        owed_down: owed_down?.slice(),
+        repaired: [...repaired],
+      };
       if (to > 0) this.#head = { text: copyOf(line.slice(from, to)), receipt: own };
     }
     return reply;

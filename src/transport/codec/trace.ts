@@ -51,6 +51,8 @@ function decodeStep(input: unknown): TraceStep | undefined {
     replicas,
     level,
     required,
+    index: isCount(input.index) ? input.index : undefined,
+    term: isCount(input.term) ? input.term : undefined,
     version,
     deleted: flag(deleted),
     superseded_by,

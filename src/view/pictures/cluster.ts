@@ -3,7 +3,7 @@ import { counted, listed } from "../../base/counted.ts";
 import { readableId } from "../../base/readable_ids.ts";
 import type { Status } from "../../protocol/status.ts";
 import { stateOf } from "../statuses.ts";
-import { h, type Markup, picture, shortened, tint } from "./markup.ts";
+import { fitting, h, type Markup, picture, shortened, tint } from "./markup.ts";
 
 export interface DrawnReplica {
   readonly id: string;
@@ -249,7 +249,7 @@ function pills(values: readonly string[]): Markup[] {
       `g.pill.${tint(value)}`,
       { transform: `translate(${(at + 0.5) * width - 47} 15)` },
       h("rect", { x: 1 - width / 2, y: -12, width: Math.max(1, width - 2), height: 24, rx: 8 }),
-      h("text", {}, [...value].slice(0, Math.floor(width / 7.8)).join("")),
+      h("text", {}, fitting(value, width - 5)),
     )
   );
 }

@@ -4,6 +4,8 @@
 export interface PageEvent {
   readonly target: { readonly value: string };
   readonly key?: string;
+  readonly repeat?: boolean;
+  readonly isComposing?: boolean;
   readonly ctrlKey?: boolean;
   readonly metaKey?: boolean;
   preventDefault(): void;
@@ -76,4 +78,14 @@ export function tint(of: number | string): string {
 export function shortened(text: string, max: number): string {
   const all = [...text];
   return all.length <= max ? text : `…${all.slice(1 - max).join("")}`;
+}
+
+/** The beginning of a text that fits into a width, by a generous estimate for bold letters of 12 pixels. */
+export function fitting(text: string, width: number): string {
+  let left = width;
+  return [...text].filter((letter) => {
+    if (/[fijlrt ]/.test(letter)) left -= 6;
+    else left -= /[a-kn-vx-z0-9]/.test(letter) ? 8.6 : 13.5;
+    return left >= 0;
+  }).join("");
 }

@@ -1,48 +1,48 @@
 /** Draws a Raft group: the last entries of each member's log, with one row for each member. @module */
+import { printable } from "../../base/printable.ts";
 import { readableId } from "../../base/readable_ids.ts";
+import { LOG_END_COUNT, type ShownEntry } from "../../protocol/log_end.ts";
 import type { GroupStatus } from "../../protocol/status.ts";
 import { h, type Markup, picture, shortened, tint } from "./markup.ts";
 
-export interface DrawnEntry {
-  readonly term: number;
-  readonly text: string;
-  /** Whether the text is a value, which gives the entry its color. */
-  readonly isValue: boolean;
-}
-
 export interface DrawnLog {
   readonly id: string;
-  readonly group: GroupStatus | undefined;
-  /** The entries of the log by index. Absent if the picture is drawn from statuses, which contain no entries. */
-  readonly entries?: ReadonlyMap<number, DrawnEntry>;
+  /** Undefined if the replica belongs to no group, or is down. */
+  readonly group: Pick<GroupStatus, "role" | "term" | "commit" | "last"> | undefined;
+  readonly isUp: boolean;
+  /** Absent if the viewer may not read the keyspace. */
+  readonly entries?: readonly ShownEntry[] | undefined;
 }
 
-const COUNT = 7;
 const LEFT = 112;
 const WIDTH = 46;
 const HEIGHT = 42;
 
 export function raftPicture(keyspace: string, logs: readonly DrawnLog[]): Markup {
-  const first = Math.max(1, ...logs.map(({ group }) => (group?.last ?? 0) - COUNT + 1));
-  const indexes = Array.from({ length: COUNT }, (_, at) => first + at);
+  const first = Math.max(1, ...logs.map(({ group }) => (group?.last ?? 0) - LOG_END_COUNT + 1));
+  const indexes = Array.from({ length: LOG_END_COUNT }, (_, at) => first + at);
   const xOf = (index: number): number => LEFT + (index - first) * WIDTH;
-  const rows = logs.map(({ id, group, entries }, row) => {
-    const { last = 0, commit = 0, applied = 0, role = "down", term } = group ?? {};
+  const rows = logs.map(({ id, group, isUp, entries }, row) => {
+    const { last = 0, commit = 0, role = isUp ? "no log yet" : "down", term } = group ?? {};
     const name = readableId(id);
     const word = role.replace("pre_candidate", "pre-vote");
     // A long name takes the whole first line of the label, so the role moves to the second line.
     const isLong = name.length > 5;
     const cells = indexes.filter((index) => index <= last).map((index) => {
-      const entry = entries?.get(index);
+      const entry = entries?.find((each) => each.index === index);
       return h(
-        `g.entry.${entries && !entry?.isValue ? "forward" : tint(entry?.text ?? 0)}${
+        `g.entry.${entries && entry?.value === undefined ? "forward" : tint(entry?.value ?? 0)}${
           index > commit ? ".open" : ""
         }`,
         { transform: `translate(${xOf(index) + WIDTH / 2} 0)` },
         h("rect", { x: 3 - WIDTH / 2, y: -16, width: WIDTH - 6, height: 32, rx: 6 }),
         entry &&
-          [h("text.small", { y: -7 }, `t${entry.term}`), h("text.small", { y: 7 }, shortened(entry.text, 6))],
-        entries && !entry && h("text.small.faint", {}, index <= applied ? "gone" : "saving"),
+          [
+            h("text.small", { y: -7 }, `t${entry.term}`),
+            h("text.small", { y: 7 }, shortened(printable(entry.value ?? entry.op), 6)),
+          ],
+        entry && h("title", {}, printable(`${entry.op} ${entry.about}`)),
+        entries && !entry && h("text.small.faint", {}, index <= commit ? "gone" : "saving"),
       );
     });
     return h(

@@ -82,6 +82,7 @@ Deno.test("POST /peers joins three servers that were started alone with PORT, an
   await met([late]);
   const joined = await send(late, "POST", "/peers", { peer_url: `http://${first}` });
   assertEquals([joined.status, joined.json.alive], [200, 4], JSON.stringify(joined.json));
+  assertStringIncludes(joined.json.message, `${ports[0]} is a member now`);
   assertEquals((await ask(late, "GET", "/items/old")).json.value, 1);
 });
 

@@ -53,7 +53,7 @@ clusterTest(
 
     const two = await cluster.client("put", "8", "with two", "TWO");
     assertEquals(two.code, 0, two.stderr);
-    assertStringIncludes(two.stderr, "acked r1 r2 (TWO of 4)  owed r3 r4");
+    assertStringIncludes(two.stderr, "acked r1 r2 (TWO of 4)  owed r3 (down) r4 (down)");
     assertEquals((await cluster.client("get", "8", "TWO")).stdout, "with two\n");
 
     const refused = await cluster.client("--json", "put", "7", "refused", "QUORUM");

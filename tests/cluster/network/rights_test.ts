@@ -39,7 +39,7 @@ const SAMPLES: Readonly<Record<Request["op"], readonly object[]>> = {
   get_many: [{ keys: [KEY] }],
   scan: [{}, { keys_only: true }, { snapshot: "s1" }],
   watch: [{ wait_ms: 0 }],
-  inspect: [{}],
+  inspect: [{}, { keys: [], log: true }],
   txn: [
     { if: [], then: [{ op: "get", key: KEY }], else: [] },
     { if: [{ key: KEY, absent: true }], then: [], else: [{ op: "delete", key: KEY }] },
@@ -241,7 +241,7 @@ clusterTest(
     // The samples do read and write where they may.
     assertEquals(
       [reader.read.length, writer.read.length, writer.changed.length],
-      [14, 14, 16],
+      [15, 15, 16],
       JSON.stringify([reader, writer]),
     );
     assertEquals(await setup(), setupBefore);

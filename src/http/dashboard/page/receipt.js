@@ -42,7 +42,8 @@ function receiptParts(reply, verb) {
     siblings && `${siblings.length} siblings`,
     reply.superseded_by && "a later write wins over this one",
     version?.expires_ms !== undefined && `expires ${expiryText(version.expires_ms)}`,
-    owed.length > 0 && `owed ${owed.join(" ")}`,
+    owed.length > 0 &&
+    `owed ${owed.map((id) => reply.owed_down?.includes(id) ? `${id} (down)` : id).join(" ")}`,
     repaired.length > 0 && `repaired ${repaired.join(" ")}`,
     verb === "answered" && version && `version of ${timeText(version.wall_ms)}`,
     `coordinator ${coordinator}`,

@@ -102,17 +102,17 @@ export class LocalWrites {
     const { asked } = pending;
     // Expired values are removed first, because a write to their keys must find no value.
     this.#expirations.settle(group, keysIn(proposal), () => {});
-    asked.trace?.step("logged");
     const logged = inFormat(asDecided(proposal, request, group), asked.keyspace, this.#core.config.format);
     group.propose(logged, greatestOf(asked.causal), (decision) => {
       if (decision.kind !== "applied") return this.#endings.onNotApplied(pending, decision.kind);
-      const { outcome } = decision;
+      const { outcome, index, acked } = decision;
+      asked.trace?.step("committed", { index, replicas: acked });
       if (outcome.kind === "expired" && pending.name !== undefined) return this.#onForgotten(pending);
       this.#requests.answer(
         pending,
         writeAnswer(this.#endings.answeredRequest(pending), request, outcome, decision),
       );
-    });
+    }, asked.trace);
   }
 }
 
