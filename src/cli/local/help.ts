@@ -19,7 +19,10 @@ export const LOCAL_FLAGS: Flags = {
     help: "directory for all replicas of your own cluster file (default: in your state directory)",
   },
   binary: { value: "FILE", help: "run the replicas with this compiled quartet" },
-  from: { value: "FILE", help: "make a new cluster with the keyspaces and settings of this backup" },
+  from: {
+    value: "FILE",
+    help: "make a cluster with a backup's keyspaces and settings; implies --other-ports",
+  },
   private: { help: "give the cluster a secret, even on Linux; later starts keep it" },
   insecure: { help: "let every account of this machine use the cluster, until it stops" },
   "other-ports": { help: "start on other ports if another cluster of yours has those of this one" },

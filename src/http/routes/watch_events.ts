@@ -64,9 +64,8 @@ function cursorBetween(previous: Group, group: Group, next: string): string {
 
 /**
  * Groups the changes that must stay in one event: those with the same revision (position in the keyspace's history),
- * such as the writes of a transaction. If the watch was forwarded to a replica of the previous release, its changes
- * have no revisions, and so form a single group. In a listing of the current values, each value is a group of its own,
- * and so is each change of a range delete or of a batch.
+ * such as the writes of a transaction. In a listing of the current values, each value is a group of its own, and so is
+ * each change of a range delete or of a batch.
  */
 function* groupsOf(
   changes: readonly NumberedChange[],
