@@ -112,7 +112,8 @@ export class Player {
     // In a challenge that has just been chosen, "Back" goes to its beginning.
     if (replaced === undefined || changes.challenge) return;
     this.#replaced = replaced;
-    this.notice = "This is a new cluster. “Back” returns to the run that it has replaced.";
+    this.notice =
+      "This is a new cluster. “Back” returns to the run that it has replaced, also in the browser.";
   }
 
   #begin(plan: Plan): void {

@@ -281,7 +281,7 @@ class Job:
         self._renewed = claimed  # when the last successful write of the claim was sent
         self._lost = False
         self._has_returned = False
-        self._has_wrong_ending = False
+        self._refusal: str | None = None  # that of the first invalid ending
         self._ending: _Move | None = None
 
     @property
@@ -298,9 +298,11 @@ class Job:
         """
         if self._has_returned:
             raise RuntimeError("end_with comes too late, because the job's handler has ended")
-        self._has_wrong_ending = True
-        self._ending = _checked_ending("if_", if_, "then", then, self._ending)
-        self._has_wrong_ending = False
+        try:
+            self._ending = _checked_ending("if_", if_, "then", then, self._ending)
+        except (TypeError, ValueError) as error:
+            self._refusal = self._refusal or _error_text(error)
+            raise
 
 
 class _Worker:
@@ -562,11 +564,11 @@ class _Worker:
         release = self._queue._release(job.id, job._token)
 
         def end() -> None:
-            if error is None:
+            # Do not try again after an invalid ending, because the handler would repeat its work and fail alike.
+            if job._refusal is not None:
+                self._give_up(job.id, job._record, release, job._refusal)
+            elif error is None:
                 self._finish(job, release)
-            # Do not try again after a wrong ending, because the handler would repeat its work and fail alike.
-            elif job._has_wrong_ending:
-                self._give_up(job.id, job._record, release, error)
             else:
                 self._fail(job.id, job._record, release, error)
 

@@ -94,7 +94,11 @@ function winnerNotes(versions: readonly (Sibling & { readonly label: string })[]
     if (deps === undefined) {
       return `${pair}. Replicas of 0.16.0 cannot tell whether it follows ${other.label}.`;
     }
-    if (dependsOn(deps, other)) return `${pair} because it follows it: its session had seen ${other.label}.`;
+    const seenStamp = coveringStamp(deps, other);
+    const seen = seenStamp === other.stamp
+      ? other.label
+      : `a later write through the replica of ${other.label}`;
+    if (seenStamp !== undefined) return `${pair} because it follows it: its session had seen ${seen}.`;
     const reason = Object.keys(deps).length === 0
       ? "it has declared no deps"
       : `its deps lack ${other.label}`;
@@ -107,9 +111,10 @@ function winnerNotes(versions: readonly (Sibling & { readonly label: string })[]
   ];
 }
 
-function dependsOn(deps: Vector, { origin, stamp }: Sibling): boolean {
-  return Object.entries(deps).some(([name, until]) => {
+/** The stamp of the entry that covers a version, if there is one. */
+function coveringStamp(deps: Vector, { origin, stamp }: Sibling): number | undefined {
+  return Object.entries(deps).find(([name, until]) => {
     const seen = partsOf(name);
     return seen.origin === directoryOrigin(origin) && seen.after < stamp && stamp <= until;
-  });
+  })?.[1];
 }

@@ -55,7 +55,10 @@ export async function logTables(
   const equals = Map.groupBy(all, ({ index, term, op, about }) => `${index} ${term} ${op} ${about}`);
   const entries = Array.from(equals.values(), (same) => {
     const { index, term, op, about } = same[0]!;
-    const state = same.some(({ isCommitted }) => isCommitted) ? "committed" : "not committed";
+    // Without a committed entry at this index, the members may only lag behind the leader's commit index.
+    const chosen = all.find((each) => each.index === index && each.isCommitted);
+    const verdict = chosen && same.includes(chosen) ? "committed" : "not committed";
+    const state = chosen ? verdict : "not known to be committed";
     return [String(index), String(term), `${op} ${about}`.trim(), same.map(({ id }) => id).join(" "), state];
   });
   const failures = members.filter(({ failure }) => failure !== undefined).map(({ id, log, failure }) =>
@@ -66,6 +69,6 @@ export async function logTables(
     "A later leader may replace an entry that is not committed.";
   return ok([
     { rows: [["member", "role", "term", "vote", "commit", "last"], ...states] },
-    { rows: [["index", "term", "command", "on", "state"], ...entries], notes: [note, ...failures] },
+    { rows: [["index", "term", "command", "shown by", "state"], ...entries], notes: [note, ...failures] },
   ]);
 }

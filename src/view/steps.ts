@@ -12,7 +12,10 @@ const SENTENCES: Readonly<Record<TraceWord, (step: TraceStep) => string>> = {
     `appended the write to the log, as the leader${
       index === undefined ? "" : `: index ${index}, term ${term}`
     }`,
-  committed: (step) => `committed index ${step.index}: ${names(step)} acknowledged it`,
+  committed: (step) =>
+    `committed ${step.index === undefined ? "the entry" : `index ${step.index}`}: ${
+      names(step)
+    } acknowledged it`,
   confirmed: ({ message = "with a majority" }) => `confirmed its leadership ${message}`,
   stamped: (step) => `assigned version ${held(step)}`,
   asked: (step) => `asked ${names(step)}`,

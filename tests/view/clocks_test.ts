@@ -27,8 +27,8 @@ Deno.test("clocks: a full clock is named, and a version whose entry was dropped 
 Deno.test("clocks: without siblings, the deps of the winner tell whether it follows another version", () => {
   const { keyspaces, settings } = configOf({ memberCount: 1 });
   const cases: [deps: Record<string, number> | undefined, verdict: RegExp][] = [
-    [{ "r1.a": 50 }, /because it follows it/],
-    [{ [`r1.a@${(49).toString(36)}`]: 55 }, /because it follows it/],
+    [{ "r1.a": 50 }, /because it follows it: its session had seen v1/],
+    [{ [`r1.a@${(49).toString(36)}`]: 55 }, /had seen a later write through the replica of v1/],
     [{ [`r1.a@${(50).toString(36)}`]: 55 }, /by its later time: its deps lack v1/],
     [{ "r1.a": 49, "r3.a": 55 }, /by its later time: its deps lack v1/],
     [{}, /by its later time: it has declared no deps/],

@@ -150,7 +150,9 @@ export class QueueWorker<Data> {
   }
 
   get #freeCount(): number {
-    return Math.min(LISTED_COUNT_MAX, this.#terms.concurrency - this.#busyCount);
+    const { concurrency } = this.#terms;
+    // Limit the jobs that are being ended too. Otherwise a worker whose endings fail would claim the whole queue.
+    return Math.min(LISTED_COUNT_MAX, concurrency - this.#busyCount, 2 * concurrency - this.#running.size);
   }
 
   async #claimAndWait(): Promise<void> {
@@ -263,6 +265,7 @@ export class QueueWorker<Data> {
       const running = this.#runJob({ ...job, release: keys.release(job.id, token) }, lease).then(() => {
         lease.stopRenewing();
         this.#running.delete(running);
+        if (this.#awaited === "place") this.#wake.abort();
       });
       this.#running.add(running);
     }
@@ -288,7 +291,8 @@ export class QueueWorker<Data> {
     const stopListening = onAbort(lease.signal, () => lost.abort(lease.signal.reason));
     let ending: Move | undefined;
     let hasReturned = false;
-    let hasWrongEnding = false;
+    let refusal: string | undefined;
+    let error: string | undefined;
     calls.lockedWorkCount++;
     try {
       await this.#handle({
@@ -304,21 +308,24 @@ export class QueueWorker<Data> {
           if (hasReturned) {
             refuse("endWith comes too late, because the job's handler has ended; await your work in it");
           }
-          hasWrongEnding = true;
-          ending = checkedEnding("endWith", merged(ending ?? {}, checkedEnding("endWith", more)));
-          hasWrongEnding = false;
+          try {
+            ending = checkedEnding("endWith", merged(ending ?? {}, checkedEnding("endWith", more)));
+          } catch (thrown) {
+            refusal ??= errorText(thrown);
+            throw thrown;
+          }
         },
       });
-      return () => this.#endings.finish(job, ending);
     } catch (thrown) {
-      const error = errorText(thrown);
-      // Do not try again after a wrong ending, because the handler would repeat its work and fail alike.
-      return () => hasWrongEnding ? this.#endings.setAside(job, error) : this.#endings.fail(job, error);
+      error = errorText(thrown);
     } finally {
       hasReturned = true;
       calls.lockedWorkCount--;
       stopListening();
     }
+    // Do not try again after an invalid ending, because the handler would repeat its work and fail alike.
+    if (refusal !== undefined) return () => this.#endings.setAside(job, refusal!);
+    return () => error === undefined ? this.#endings.finish(job, ending) : this.#endings.fail(job, error);
   }
 
   /** Counts a failed attempt for each running job whose claim has expired. */

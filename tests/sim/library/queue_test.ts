@@ -1,6 +1,6 @@
 /** Tests of `src/client/library/queue.ts`, in simulated time. @module */
 import { assert, assertEquals, assertLess, assertMatch, assertRejects, assertThrows } from "@std/assert";
-import type { KvClient } from "../../../src/client/library/kv_client.ts";
+import { KvClient } from "../../../src/client/library/kv_client.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
 import type { Queue } from "../../../src/client/library/queue.ts";
 import type { Job, JobEnding, WorkOptions } from "../../../src/client/library/queue_types.ts";
@@ -164,7 +164,8 @@ Deno.test("A job is set aside at once if its ending is invalid, or if a cancel c
   await stage.work(({ id, endWith }) => {
     runCount++;
     endWith(GIVE_BACK);
-    endWith(id === "twice" ? GIVE_BACK : { then: [{ op: "put", key: "k", value: {} as never }] });
+    if (id === "twice") assertThrows(() => endWith(GIVE_BACK));
+    else endWith({ then: [{ op: "put", key: "k", value: {} as never }] });
   });
   await cluster.advance(5000);
   assertEquals(
@@ -260,6 +261,26 @@ Deno.test("Four workers with 32 places each keep at least 120 busy", async () =>
   let busySum = 0;
   for (let count = 0; count < 500; count++) busySum += await cluster.advance(5).then(() => busyCount);
   assertLess(120, busySum / 500);
+});
+
+Deno.test("A worker that cannot end its jobs claims no further ones", async () => {
+  await using stage = await Stage.start();
+  const { cluster, kv, queue } = stage;
+  await Promise.all(Array.from({ length: 10 }, (_, data) => queue.add(data)));
+  const full = new QuartetError({ code: "disk_full", message: "the disk is full" });
+  const transaction = KvClient.prototype.transaction;
+  KvClient.prototype.transaction = function (move): ReturnType<KvClient["transaction"]> {
+    return JSON.stringify(move).includes("blocked") ? Promise.reject(full) : transaction.call(this, move);
+  };
+  try {
+    await stage.work(({ endWith }) => endWith({ then: [{ op: "increment", key: "blocked", by: 1 }] }));
+    await cluster.advance(2000);
+    assertEquals(await queue.counts(), { ...NO_JOBS, running: 2, waiting: 8 });
+  } finally {
+    KvClient.prototype.transaction = transaction;
+  }
+  await cluster.advance(1000);
+  assertEquals(await kv.get("blocked"), "10");
 });
 
 Deno.test("Keys that are no jobs stop nothing, and a small value_bytes_max only makes the claims fewer", async () => {
