@@ -29,7 +29,7 @@ export const QUEUE_BUGS = {
   /** A job replaces one with the same id. */
   job_id_unchecked: {
     ...common,
-    changes: [{ file: QUEUE, find: "[{ key: this.#keys.job + id, absent: true }]", put: "[]" }],
+    changes: [{ file: QUEUE, find: "[this.#keys.job + id, this.#keys.failed + id]", put: "[]" }],
     testName: "id that is still in the queue",
   },
   /** A job counts as done when its handler returns because the claim is lost. */

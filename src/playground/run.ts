@@ -161,7 +161,11 @@ export class Run {
   entriesOn(id: string): ShownEntry[] {
     const replica = this.replica(id);
     const isInFirstGroup = replica.groups[0]?.group === this.#firstGroup;
-    return [...replica.logEnd(KEYSPACE)?.entries ?? [], ...isInFirstGroup ? this.#firstEntries.values() : []];
+    const entries = [
+      ...isInFirstGroup ? this.#firstEntries.values() : [],
+      ...replica.logEnd(KEYSPACE)?.entries ?? [],
+    ];
+    return [...new Map(entries.map((entry) => [entry.index, entry])).values()];
   }
 
   has(id: string, key: string, version: HistoryVersion): boolean {

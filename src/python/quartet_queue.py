@@ -126,7 +126,8 @@ class Queue:
         """Like `add`, for a transaction of your own. Its conditions fail if the id is taken."""
         id = uuid.uuid4().hex if id is None else quartet._filled("id", id)
         record = _Record(self._new_head(delay, give_up_if, give_up_then), _json_text(data))
-        return PreparedJob(id, [{"key": self._job + id, "absent": True}], self._enqueue(id, record).then)
+        conditions = [{"key": prefix + id, "absent": True} for prefix in (self._job, self._failed)]
+        return PreparedJob(id, conditions, self._enqueue(id, record).then)
 
     def work(self, handle: Callable[[Job], object], *, concurrency: int = 1, attempts: int = 5, backoff: Duration = 1,
              ttl: Duration = 10, stop: threading.Event | None = None) -> None:
@@ -147,7 +148,7 @@ class Queue:
     def get(self, id: str) -> JobStatus | None:
         """Reads a job; None if it has finished, was cancelled, or was never added."""
         job, running, failed = self._read(id)
-        if job.value is None:
+        if job.value is None and failed.value is None:
             return None
         head, text = _parse_record(job.value) or _Record({"due": 0, "attempts": 0}, "")
         if failed.value is not None:
@@ -165,7 +166,7 @@ class Queue:
         """
         while True:
             job, running, failed = self._read(id)
-            if job.value is None:
+            if job.value is None and failed.value is None:
                 return False
             record = _parse_record(job.value)
             due_keys = [] if record is None else [self._due_key(id, record.head["due"])]
@@ -479,13 +480,13 @@ class _Worker:
                 jobs.append((id, record))
             # Usually another worker has been faster, and the key is gone already.
             elif self._kv.get(due_key, level=_LATEST) is not None:
-                removal = _Move([entry.condition], _deletes(due_key))
-                is_damaged = entry.value is not None and record is None
-                queue._send(removal.plus(self._notice_of_damage(id)) if is_damaged else removal)
+                removal = _Move([entry.condition, {"key": due_key, "exists": True}], _deletes(due_key))
+                # Leave a notice even if there is no job, because a restore may write the job after this key.
+                queue._send(removal if record else removal.plus(self._notice_of_damage(id)))
         return jobs
 
     def _notice_of_damage(self, id: str) -> _Move:
-        return self._queue._set_aside(id, 0, f"the key {self._queue._job + id} holds no job")
+        return self._queue._set_aside(id, 0, f"the key {self._queue._job + id} held no job")
 
     def _claim(self, jobs: list[tuple[str, _Record]]) -> bool:
         """Claims all of these jobs and starts them, or none."""

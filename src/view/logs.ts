@@ -66,7 +66,7 @@ export async function logTables(
   );
   const note =
     `Each member shows up to ${LOG_END_COUNT} of its last entries, and drops applied ones in time. ` +
-    "A later leader may replace an entry that is not committed.";
+    "An entry that is not committed will be replaced; one that is not known to be committed may be.";
   return ok([
     { rows: [["member", "role", "term", "vote", "commit", "last"], ...states] },
     { rows: [["index", "term", "command", "shown by", "state"], ...entries], notes: [note, ...failures] },

@@ -14,7 +14,13 @@ import { FIRST_KEY, Run, STEP_MS } from "../../src/playground/run.ts";
 import { screen } from "../../src/playground/screen.ts";
 
 const IDS = ["r1", "r2", "r3"];
-const BROWSER = { prefersStill: false, nowMs: () => 0, setLink: () => {}, openManual: () => {} };
+const BROWSER = {
+  prefersStill: false,
+  nowMs: () => 0,
+  setLink: () => {},
+  keepLink: () => {},
+  openManual: () => {},
+};
 
 /** Every action once, in a random order. Then the cluster heals, and each replica is read. */
 function randomPlan(seed: number, kind: Kind): Plan {

@@ -48,7 +48,7 @@ function lastRequest({ asked }: Run): Record<string, unknown> {
 
 function logText(run: Run, id: string): string {
   const { role, commit } = run.replica(id).groups[0]!;
-  const entries = [...run.entriesOn(id)].sort(([a], [b]) => a - b).map(([, { text }]) => text);
+  const entries = run.entriesOn(id).map(({ value, op }) => value ?? op);
   return `${id} ${role}: ${entries.join(" ")}; ${commit} committed`;
 }
 

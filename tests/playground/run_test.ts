@@ -8,7 +8,13 @@ Deno.test("Drawing a run does not change it, even right before a clock jumps", a
     { length: 30 },
     (_, at) => [`${30 * at},clock,r1,60`, `${30 * at},put,r1,ONE,k,v`, `${30 * at + 20},clock,r1,0`],
   ).flat().map((action) => `&do=${action}`);
-  const browser = { prefersStill: false, nowMs: () => 0, setLink: () => {}, openManual: () => {} };
+  const browser = {
+    prefersStill: false,
+    nowMs: () => 0,
+    setLink: () => {},
+    keepLink: () => {},
+    openManual: () => {},
+  };
   const player = new Player(
     browser,
     `seed=1&replicas=3&kind=quorum&challenge=&at=0&do=0,load${actions.join("")}`,

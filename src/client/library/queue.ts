@@ -144,7 +144,7 @@ export class Queue<Data = unknown> {
     refuse(checkSurplus("queue.get", arguments, 1));
     return await this.#owner.whole(async (kv) => {
       const { job, running, failed } = await this.#read(kv, id);
-      if (job.value === undefined) return undefined;
+      if ((job.value ?? failed.value) === undefined) return undefined;
       const { record, data } = parseJob(job.value) ?? {};
       const { attempts = 0, error } = failed.value === undefined ? record ?? {} : parseFailures(failed.value);
       const status = { data: data as Data, attempts, ...(error !== undefined && { error }) };
@@ -174,7 +174,7 @@ export class Queue<Data = unknown> {
     return await this.#owner.whole(async (kv) => {
       for (;;) {
         const { job, running, failed } = await this.#read(kv, id);
-        if (job.value === undefined) return false;
+        if ((job.value ?? failed.value) === undefined) return false;
         const record = parseJob(job.value)?.record;
         const dueKeys = record === undefined ? [] : [keys.dueKey({ id, due: record.due })];
         const then = deletes(keys.running + id, keys.claim + id, ...dueKeys);
@@ -288,7 +288,8 @@ export class Queue<Data = unknown> {
   async #prepare(data: Data, options: AddOptions): Promise<PreparedJob> {
     const id = checkedText("id", options.id ?? this.#owner.calls.clock.uniqueName());
     const { then } = this.#keys.enqueue(id, await this.#newRecord(toJson(data), options));
-    return { id, conditions: [{ key: this.#keys.job + id, absent: true }], operations: then };
+    const keys = [this.#keys.job + id, this.#keys.failed + id];
+    return { id, conditions: keys.map((key) => ({ key, absent: true })), operations: then };
   }
 
   async #prepareRetry(kv: QueueClient, id: string, options: RetryOptions): Promise<PreparedJob | undefined> {

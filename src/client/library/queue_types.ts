@@ -74,7 +74,7 @@ export type JobState = "delayed" | "waiting" | "running" | "failed";
 export interface JobStatus<Data> {
   readonly id: string;
   readonly state: JobState;
-  /** Undefined only if something other than the queue has written the job's key. */
+  /** Undefined only if something other than the queue has written or deleted the job's key. */
   readonly data: Data;
   /** The number of attempts that have failed. */
   readonly attempts: number;

@@ -223,11 +223,13 @@ export class QueueWorker<Data> {
     if (await kv.get(dueKey, LATEST) === undefined) return undefined;
     mark("queue: a key that is no job removed");
     const unchanged = value === undefined ? { key, absent: true } as const : { key, version: version!.stamp };
-    const isDamaged = value !== undefined && found === undefined;
-    const notice = isDamaged
-      ? keys.setAside(job.id, { attempts: 0, error: `the key ${key} holds no job` })
+    // Leave a notice even if there is no job, because a restore may write the job after its key under `due`.
+    const notice = found === undefined
+      ? keys.setAside(job.id, { attempts: 0, error: `the key ${key} held no job` })
       : {};
-    await kv.transaction(merged({ if: [unchanged], then: deletes(dueKey) }, notice));
+    await kv.transaction(
+      merged({ if: [unchanged, { key: dueKey, exists: true }], then: deletes(dueKey) }, notice),
+    );
     return undefined;
   }
 
@@ -345,7 +347,7 @@ export class QueueWorker<Data> {
       // Spread the jobs over time, because one of them may have crashed the worker, and would take the others along again.
       const stretch = 1 + this.#random.below(LOST_STRETCH_MAX * 1000) / 1000;
       if (record !== undefined) return await this.#endings.fail({ id, record, release }, LOST, stretch);
-      const error = `the key ${keys.job + id} holds no job`;
+      const error = `the key ${keys.job + id} held no job`;
       await kv.transaction(
         merged(release, value === undefined ? {} : keys.setAside(id, { attempts: 0, error })),
       );

@@ -176,7 +176,7 @@ Deno.test("Each method refuses an argument after its last one", async () => {
   // These calls leave out the second argument.
   const listings = ["keys", "scan", "count", "watch"];
   for (const surplus of [[{ ttl: "1m" }], [undefined, { ttl: "1m" }]]) {
-    for (const method of Object.keys(OPTIONS_OF).filter((name) => name !== "connect")) {
+    for (const method of Object.keys(callsWith(kv, {}))) {
       const client = listings.includes(method) ? withSurplus({}, ...surplus) : withSurplus(...surplus);
       const call = method === "resolve"
         ? () => client.resolve("k", () => null, {})
@@ -185,6 +185,12 @@ Deno.test("Each method refuses an argument after its last one", async () => {
     }
   }
   await assertRejects(() => withSurplus(60).put("k", "v", {}), QuartetError, "put takes");
+  const queue = kv.queue("mails");
+  await assertRejects(
+    () => Reflect.apply(queue.add, queue, [1, {}, { delay: 5 }]),
+    QuartetError,
+    "queue.add takes",
+  );
   const options = { addresses: "127.0.0.1:1", lazy: true };
   await assertRejects(() => Reflect.apply(connect, undefined, [options, { keyspace: "a" }]), TypeError);
   assertEquals(await kv.count(), 0);

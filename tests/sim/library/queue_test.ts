@@ -304,8 +304,22 @@ Deno.test("Keys that are no jobs stop nothing, and a small value_bytes_max only 
   let doneCount = 0;
   await stage.work(() => doneCount++, { concurrency: 32 });
   await cluster.until(() => doneCount === 40, { withinMs: 2000 });
-  assertEquals((await Array.fromAsync(queue.failed())).map(({ id }) => id), ["garbled", "lost"]);
-  assert(await queue.cancel("garbled"));
+  assertEquals((await Array.fromAsync(queue.failed())).map(({ id }) => id), ["garbled", "lost", "none"]);
+  assert(!(await queue.add(1, { id: "none" })).added);
+  for (const id of ["garbled", "none"]) assert(await queue.cancel(id));
+});
+
+Deno.test("A job that a restore writes after its key under due is set aside, and not lost", async () => {
+  await using stage = await Stage.start();
+  const { cluster, kv, queue } = stage;
+  await queue.add(1, { id: "a" });
+  const saved = await Array.fromAsync(kv.scan("queues/"));
+  await kv.deletePrefix("queues/");
+  let doneCount = 0;
+  await stage.work(() => doneCount++);
+  for (const { key, value } of saved) await kv.put(key, value).then(() => cluster.advance(100));
+  assert(await queue.retry("a"));
+  await cluster.until(() => doneCount === 1, { withinMs: 100 });
 });
 
 Deno.test("A queue refuses what it cannot use, before it stores or claims anything", async () => {

@@ -8,7 +8,7 @@ import type { Markup } from "../../../src/view/pictures/markup.ts";
 
 async function open(link: string): Promise<Player> {
   const player = new Player(
-    { prefersStill: false, nowMs: () => 0, setLink: () => {}, openManual: () => {} },
+    { prefersStill: false, nowMs: () => 0, setLink: () => {}, keepLink: () => {}, openManual: () => {} },
     link,
   );
   do await player.frame(0); while (player.isSeeking);
@@ -132,7 +132,7 @@ Deno.test("A version from before the start of the run has no negative time", asy
 
 Deno.test("The first entries of Raft's logs say what they are", async () => {
   const { run } = await open(linkOf("deposed", 10, "0,heal"));
-  const log = ["t0 group", "t1 leader", "t1 blue"];
+  const log = ["t0 group group r1 r2 r3", "t1 leader leader r1", 't1 blue put "color" "blue"'];
   const labels = partsOf(logsDiagram(run), "entry").map((entry) => textsOf(entry).join(" "));
   assertEquals(labels, [...log, ...log, ...log]);
 });

@@ -121,7 +121,7 @@ class Queues(unittest.TestCase):
         seen = []
         self.work(lambda job: seen.append(job.data))
         until(lambda: seen)
-        self.assertEqual([job.id for job in self.queue.failed()], ["bad"])
+        self.assertEqual([job.id for job in self.queue.failed()], ["bad", "none"])
 
     def test_ctrl_c_lets_running_jobs_finish(self):
         for data in range(2):

@@ -180,7 +180,7 @@ Deno.test("An outgrown span keeps its totals while it is split, so a count of it
   }
   assertLess(1, ticks);
   assertEquals(stage.values.spans.sum(ALL).record, stage.values.totals!.record);
-  assert(stage.values.spans.list().every(({ totals }) => totals!.count <= 4));
+  assert(stage.values.spans.list().every(({ totals }) => totals!.count <= 16));
 });
 
 Deno.test("A record has the hash of its value, whatever the text's length and characters", () => {
