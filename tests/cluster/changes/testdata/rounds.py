@@ -5,7 +5,7 @@ The arguments are the URLs of the replicas.
 import select
 import sys
 
-from quartet import Client
+from quartet import Client, OutcomeUnknown
 
 KEYS = [f"python/{number}" for number in range(20)]
 
@@ -18,6 +18,11 @@ with Client(sys.argv[1:], "ledger", timeout=60) as ledger, Client(sys.argv[1:], 
             found = kv.batch({"op": "get", "key": key} for key in KEYS)
             assert [each.get("value") for each in found] == [str(count)] * len(KEYS), found
             assert kv.count("python/") == len(KEYS)
-            assert kv.delete_prefix("python/") == len(KEYS)
+            try:
+                assert kv.delete_prefix("python/") == len(KEYS)
+            except OutcomeUnknown:
+                # A replica may close the connection as the request arrives. Only a strong delete is then repeated.
+                assert kv is items
+                kv.delete_prefix("python/")
         assert ledger.increment("python-rounds") == count
         print(count, flush=True)
