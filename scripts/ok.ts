@@ -39,9 +39,9 @@ const SOURCE_CHECKS: readonly Check[] = [
 
 const SEED_CHECKS: readonly Check[] = [
   {
-    name: "15 simulated clusters",
+    name: "20 simulated clusters",
     // A job of the pool has one core.
-    command: ["deno", "task", "--quiet", "soak", "--seeds", "15", "--cores", "1"],
+    command: ["deno", "task", "--quiet", "soak", "--seeds", "20", "--cores", "1"],
     advice: "`deno task sim SEED` runs a failing seed again, with its full trace",
   },
   {
