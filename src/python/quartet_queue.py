@@ -478,7 +478,7 @@ class _Worker:
             record, due_key = _parse_record(entry.value), queue._due_key(id, due)
             if record is not None and record.head["due"] == due:
                 jobs.append((id, record))
-            # Usually another worker has been faster, and the key is gone already.
+            # Write nothing if the key is gone already, which means that another worker has been faster.
             elif self._kv.get(due_key, level=_LATEST) is not None:
                 removal = _Move([entry.condition, {"key": due_key, "exists": True}], _deletes(due_key))
                 # Leave a notice even if there is no job, because a restore may write the job after this key.
@@ -623,7 +623,7 @@ class _Worker:
             if queue._claim + id in claims or self._stopped.is_set():
                 continue
             current, job = queue._read_all([queue._running + id, queue._job + id])
-            # Usually the job has ended between the two listings.
+            # Skip a job that has ended between the two listings, which is the usual reason for a missing claim.
             if current.value != entry.value:
                 continue
             release = queue._release(id, entry.values[0]).plus(_Move([{"key": queue._claim + id, "absent": True}], []))

@@ -219,7 +219,7 @@ export class QueueWorker<Data> {
     const found = parseJob(value);
     if (found?.record.due === job.due) return { ...job, ...found };
     const dueKey = keys.dueKey(job);
-    // Usually another worker has been faster, and the key is gone already.
+    // Write nothing if the key is gone already, which means that another worker has been faster.
     if (await kv.get(dueKey, LATEST) === undefined) return undefined;
     mark("queue: a key that is no job removed");
     const unchanged = value === undefined ? { key, absent: true } as const : { key, version: version!.stamp };
@@ -339,7 +339,7 @@ export class QueueWorker<Data> {
       const id = key.slice(keys.running.length);
       if (claims.has(keys.claim + id)) return;
       const [current, value] = await Promise.all([kv.get(key, LATEST), kv.get(keys.job + id, LATEST)]);
-      // Usually the job has ended between the two listings.
+      // Skip a job that has ended between the two listings, which is the usual reason for a missing claim.
       if (current !== token) return;
       mark("queue: the job of a dead worker returned");
       const release = merged(keys.release(id, token), { if: [{ key: keys.claim + id, absent: true }] });

@@ -63,7 +63,7 @@ export class QueuePrograms {
   readAgain(calmMs: number): void {
     const { world, scenario: { phases, faults } } = this.#options;
     for (const { kv } of this.#workers.splice(0)) kv.close();
-    // After a clock has been set back, due times and claims wait until it has caught up.
+    // Do not expect an empty queue after a clock step, because due times and claims wait for a clock that was set back.
     const hasStep = faults.some(({ kind, skewMs }) => kind === "clock" && Math.abs(skewMs) > STEP_MS_MAX);
     const mustRest = phases.restMs !== undefined && !phases.safetyOnly;
     const mustBeDrained = calmMs >= DRAIN_MS && mustRest && !hasStep;
